@@ -42,7 +42,7 @@ export const commands: Readonly<Record<string, Fault>> = {
   },
 }
 
-async function command(scene: Scene, ...words: readonly string[]): Promise<void> {
+export async function command(scene: Scene, ...words: readonly string[]): Promise<void> {
   const { node } = scene.database.agent((await primaryOf(scene)).name)
   await scene.database.cluster.quorumbeat(...words, "--runtime-dir", node.runtimeDirectory)
 }

@@ -180,7 +180,7 @@ export async function replicaOf(scene: Scene): Promise<Machine> {
 }
 
 /** The primary half of the times. */
-const anyOf = async (scene: Scene): Promise<Machine> =>
+export const anyOf = async (scene: Scene): Promise<Machine> =>
   draw(scene.random) < 0.5 ? await primaryOf(scene) : await replicaOf(scene)
 
 export function pick<T>({ random }: Pick<Scene, "random">, list: readonly T[]): T {

@@ -16,9 +16,11 @@ import { missing } from "../../support/postgresql/writes.ts"
 import { Archive } from "./archive.ts"
 import { Background } from "./background.ts"
 import { commands } from "./commands.ts"
+import { diskFaults } from "./disk-faults.ts"
 import { type Fault, faults, pairFaults, pick, primaryOf } from "./faults.ts"
 import { siteFaults } from "./site-faults.ts"
 import { type Layout, layouts, type Recovery, Soak } from "./soak.ts"
+import { interceptSteps } from "./steps.ts"
 import { Variation } from "./variation.ts"
 
 const usage = `Usage: npm run soak:postgresql -- [options]
@@ -32,17 +34,18 @@ Needs root, nftables, socat and PostgreSQL 15 (apt-get install nftables socat po
                   1x2: two machines and a witness; --pair means the same
                   2x1, 2x2: two sites with one or two machines each, a witness, and other_sites = "in-sync"
   --round-trip=N  milliseconds from one site to the other and back (10)
-  --faults=LIST   any of ${Object.keys({ ...faults, ...commands }).join(", ")};
+  --faults=LIST   any of ${Object.keys({ ...faults, ...commands, ...diskFaults }).join(", ")};
                   with a witness also ${Object.keys(pairFaults).join(", ")};
                   with two sites also ${Object.keys(siteFaults).join(", ")} (all)
+  --once          each fault once, in the order of --faults, instead of random ones for --minutes
   --profile=NAME  timings of the cluster: industrial, energy or relaxed (industrial)`
 
 const profiles = ["industrial", "energy", "relaxed"] as const
 
-const atTwoSites = { ...faults, ...commands, ...pairFaults, ...siteFaults }
+const atTwoSites = { ...faults, ...commands, ...diskFaults, ...pairFaults, ...siteFaults }
 const faultsOf: Readonly<Record<Layout, Readonly<Record<string, Fault>>>> = {
-  "1x3": { ...faults, ...commands },
-  "1x2": { ...faults, ...commands, ...pairFaults },
+  "1x3": { ...faults, ...commands, ...diskFaults },
+  "1x2": { ...faults, ...commands, ...diskFaults, ...pairFaults },
   "2x1": atTwoSites,
   "2x2": atTwoSites,
 }
@@ -58,6 +61,7 @@ async function main(): Promise<number> {
       seed: { type: "string", default: String(process.hrtime.bigint() % 1_000_000n) },
       pair: { type: "boolean", default: false },
       plain: { type: "boolean", default: false },
+      once: { type: "boolean", default: false },
       layout: { type: "string" },
       "round-trip": { type: "string", default: "10" },
       faults: { type: "string" },
@@ -87,6 +91,7 @@ async function main(): Promise<number> {
   say(`layout     ${layout}${possible === atTwoSites ? `, round trip ${roundTrip} ms` : ""}`)
   say(`seed       ${seed}\n`)
   const workplace = await createWorkplace("soak")
+  interceptSteps(workplace.directory)
   const archive = values.plain ? undefined : new Archive(join(workplace.directory, "archive"))
   // The settings and the background have their own random numbers, so a seed has the same faults with --plain.
   const random = createRandom(~seed)
@@ -101,7 +106,10 @@ async function main(): Promise<number> {
       archive &&
       variation &&
       new Background({ ...soak.scene, random }, variation, archive, workplace.directory)
-    await run(soak, { possible, chosen, background, end: now() + minutes * 60_000 }, recoveries)
+    const names = values.once
+      ? (values.faults?.split(",") ?? Object.keys(possible))
+      : drawn(soak, chosen, minutes)
+    await run(soak, { possible, names, background }, recoveries)
     report(recoveries, soak.acknowledged.length)
     const isWhole = [...recoveries.values()].flat().every(isHarmless)
     if (isWhole && (archive === undefined || (await inTime(isRestored(soak, archive))))) {
@@ -118,21 +126,23 @@ async function main(): Promise<number> {
   return 1
 }
 
+function* drawn({ scene }: Soak, chosen: readonly string[], minutes: number): Iterable<string> {
+  for (const end = now() + minutes * 60_000; now() < end; ) yield pick(scene, chosen)
+}
+
 interface Course {
   readonly possible: Readonly<Record<string, Fault>>
-  readonly chosen: readonly string[]
+  readonly names: Iterable<string>
   readonly background: Background | undefined
-  readonly end: number
 }
 
 /** Ends early when a write was lost or doubled, because the logs of that moment are wanted. */
 async function run(
   soak: Soak,
-  { possible, chosen, background, end }: Course,
+  { possible, names, background }: Course,
   recoveries: Map<string, Recovery[]>,
 ): Promise<void> {
-  while (now() < end) {
-    const name = pick(soak.scene, chosen)
+  for (const name of names) {
     const during = (await inTime(background?.begin())) ?? []
     const from = now()
     // In UTC, as in the logs.

@@ -144,12 +144,12 @@ async function sitesOf(scene: Scene): Promise<{ primary: Machine; own: string; o
 }
 
 /** The nodes that the server of this machine waits for, by its settings on the disk. */
-function awaitedBy(machine: Machine): readonly string[] {
+export function awaitedBy(machine: Machine): readonly string[] {
   const text = readFileSync(join(machine.folder("data"), "15/main/postgresql.auto.conf"), "utf8")
   return (readAgentSettings(text).complete ?? []).map((name) => name.split(" ")[0] ?? "")
 }
 
-const continued = ({ client }: Scene): Promise<unknown> => client.writtenAfter(now(), continueLimit)
+export const continued = ({ client }: Scene): Promise<unknown> => client.writtenAfter(now(), continueLimit)
 
 /** Returns in words how long. */
 async function paused(scene: Scene, least: number, most: number): Promise<string> {
