@@ -135,4 +135,26 @@ export const removedRules = {
       "if (votes >= 1) return",
     ),
   ],
+  unprovenData: [
+    patch(
+      "node-agent/core/service/replicas/marks.ts",
+      "if (mark === undefined || set === undefined ||",
+      "if (true ||",
+    ),
+    patch(
+      "node-agent/core/service/replicas/marks.ts",
+      "return node.highWater.get(name)?.own",
+      "return undefined",
+    ),
+  ],
+  divergedDataDropped: [
+    patch("node-agent/core/service/replicas/instance.ts", "keep: verdict.keep", 'keep: "diverged-writes"'),
+  ],
+  deletesBeforeCopy: [
+    patch(
+      "node-agent/resources/postgresql/standby/copying.ts",
+      'if (kept === "delete-first") await removeOldData',
+      "await removeOldData",
+    ),
+  ],
 } satisfies Readonly<Record<string, readonly Patch[]>>

@@ -84,6 +84,8 @@ function resolveLoss(world: World): void {
   const dataOn = (id: number) => replicas.instance(world.host(id).id, ledger).data
   const [primary] = world.active(ledger)
   if (primary === undefined) {
+    // After a restart of all nodes, the memo may bring an old `service stop` back (SPEC I5).
+    for (const id of hosts.keys()) world.command(id, { kind: "service-start", service: ledger })
     if (books.newest(ledger)?.nodes.some((id) => contains(dataOn(id), books.last(ledger)))) return
     const [node] = [...hosts.keys()].sort((a, b) => (dataOn(b)?.length ?? 0) - (dataOn(a)?.length ?? 0))
     if (node !== undefined) world.command(node, { kind: "service-accept-loss", service: ledger, node })

@@ -54,14 +54,12 @@ export const diskFaults = {
     returnFirst(scene, id, alsoLost(scene, id))
   },
   /** A point-in-time restore. The later writes are given up, but one copy of them has to stay. */
-  "data-restored"(scene) {
-    const { world, pick, all, primary } = scene
-    const snapshot = olderBy(scene, pick([300, rememberedAfter.nodes]), primary)
+  "data-restored"({ world, pick, all, primary }) {
     for (const id of all) world.command(id, { kind: "service-stop", service: ledger })
     world.run(3_000)
-    world.revert(snapshot, "data")
-    world.start(primary)
-    world.run(20_000)
+    const count = Math.min(pick([10, 200, 2_000]), world.books.count(ledger) - 1)
+    world.loseWrites(world.host(primary), ledger, count)
+    world.run(3_000)
     world.command(primary, { kind: "service-accept-loss", service: ledger, node: primary })
     world.run(1_000)
     for (const id of all) world.command(id, { kind: "service-start", service: ledger })
@@ -105,8 +103,8 @@ export type DiskFaultKind = keyof typeof diskFaults
 export const without = (ids: readonly NodeId[], id: NodeId): readonly NodeId[] =>
   ids.filter((each) => each !== id)
 
-function olderBy({ world, pick, all }: Scene, age: number, id = pick(all)) {
-  const snapshot = world.snapshot(id, ledger)
+function olderBy({ world, pick, all }: Scene, age: number) {
+  const snapshot = world.snapshot(pick(all), ledger)
   world.run(age)
   return snapshot
 }

@@ -13,6 +13,7 @@ import { formatStatistics, statisticsOf } from "../../bench/statistics.ts"
 import { now } from "../../support/cluster/waiting.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { missing } from "../../support/postgresql/writes.ts"
+import { removedRules } from "../../support/removed-rules.ts"
 import { Archive } from "./archive.ts"
 import { Background } from "./background.ts"
 import { commands } from "./commands.ts"
@@ -38,9 +39,15 @@ Needs root, nftables, socat and PostgreSQL 15 (apt-get install nftables socat po
                   with a witness also ${Object.keys(pairFaults).join(", ")};
                   with two sites also ${Object.keys(siteFaults).join(", ")} (all)
   --once          each fault once, in the order of --faults, instead of random ones for --minutes
+  --without=RULE  build the agents without I9 or I10 of the specification; the soak must then fail
   --profile=NAME  timings of the cluster: industrial, energy or relaxed (industrial)`
 
 const profiles = ["industrial", "energy", "relaxed"] as const
+
+const removable = new Map([
+  ["I9", removedRules.unprovenData],
+  ["I10", removedRules.deletesBeforeCopy],
+])
 
 const atTwoSites = { ...faults, ...commands, ...diskFaults, ...pairFaults, ...siteFaults }
 const faultsOf: Readonly<Record<Layout, Readonly<Record<string, Fault>>>> = {
@@ -62,6 +69,7 @@ async function main(): Promise<number> {
       pair: { type: "boolean", default: false },
       plain: { type: "boolean", default: false },
       once: { type: "boolean", default: false },
+      without: { type: "string" },
       layout: { type: "string" },
       "round-trip": { type: "string", default: "10" },
       faults: { type: "string" },
@@ -80,7 +88,8 @@ async function main(): Promise<number> {
     values.faults?.split(",") ??
     Object.keys(possible).flatMap((name) => Array<string>(weightOf(name)).fill(name))
   const profile = profiles.find((name) => name === values.profile)
-  const areKnown = chosen.every((name) => Object.hasOwn(possible, name))
+  const patches = values.without === undefined ? [] : removable.get(values.without)
+  const areKnown = patches !== undefined && chosen.every((name) => Object.hasOwn(possible, name))
   const areNumbers = minutes > 0 && Number.isInteger(seed) && Number.isFinite(roundTrip) && roundTrip >= 0
   if (values.help || profile === undefined || !isLayout(layout) || !areKnown || !areNumbers) {
     say(usage)
@@ -90,7 +99,7 @@ async function main(): Promise<number> {
   for (const line of describeMachine()) say(line)
   say(`layout     ${layout}${possible === atTwoSites ? `, round trip ${roundTrip} ms` : ""}`)
   say(`seed       ${seed}\n`)
-  const workplace = await createWorkplace("soak")
+  const workplace = await createWorkplace("soak", patches)
   interceptSteps(workplace.directory)
   const archive = values.plain ? undefined : new Archive(join(workplace.directory, "archive"))
   // The settings and the background have their own random numbers, so a seed has the same faults with --plain.

@@ -1,0 +1,39 @@
+/** Random faults of a database's disks and copies. `npm run simulate -- --disks` runs more seeds. */
+import { expect, test } from "vitest"
+import { importPatched } from "../../support/patched.ts"
+import { patch, removedRules } from "../../support/removed-rules.ts"
+import { runDiskSeed } from "../faults/disk-run.ts"
+import { type DiskFaultKind, diskFaults } from "../faults/disks.ts"
+
+/** Enough for one fault. */
+const duration = 1
+const seedsMax = 60
+
+test.each(Object.keys(diskFaults) as DiskFaultKind[])("[I6] [I9] [I10] [P1] %s", (kind) => {
+  for (const seed of [1, 2])
+    expect(runDiskSeed({ seed, duration }, [kind])).toMatchObject({ seed, violations: [], stuck: undefined })
+})
+
+const { unprovenData, divergedDataDropped } = removedRules
+const deletesFirst = [
+  patch(
+    "node-agent/simulation/replicas/rejoin.ts",
+    'yield "transfer"',
+    'instance.data = undefined\nyield "transfer"',
+  ),
+]
+
+test.each([
+  ["[I9] data must reach the mark", "data-reverted", unprovenData, "without all acknowledged writes"],
+  ["[I10] diverged data is kept", "data-restored", divergedDataDropped, "destroys the last copy"],
+  ["[I10] old data stays until the copy is complete", "copy-fails", deletesFirst, "is left without data"],
+] as const)("without `%s`, %s breaks something", async (_, kind, patches, violation) => {
+  const patched = (await importPatched("test/simulation/faults/disk-run.ts", patches)) as {
+    runDiskSeed: typeof runDiskSeed
+  }
+  const seed = Array.from({ length: seedsMax }, (_, index) => index + 1).find((seed) =>
+    patched.runDiskSeed({ seed, duration }, [kind]).violations[0]?.includes(violation),
+  )
+  expect(seed).toBeDefined()
+  expect(runDiskSeed({ seed: seed ?? 0, duration }, [kind]).violations).toEqual([])
+})
