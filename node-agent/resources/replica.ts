@@ -13,8 +13,11 @@ import type { InstanceDetails, InstanceNote, Keep, Position } from "../core/step
 import type { Right } from "./context.ts"
 
 export interface ReplicaResource {
-  /** The service's other resources use this one's data directly, so they stop before it (SPEC DR2). */
-  readonly isDisk?: true
+  /**
+   * Only a disk has this. The service's other resources use its data directly, so they stop before it.
+   * Completes their writes that wait for another node, once no client can learn of them (SPEC DR2).
+   */
+  releaseWrites?(signal: AbortSignal): Promise<void>
   /** Starts the instance as a replica that follows no node, whatever its last role. Succeeds if it runs. */
   start(signal: AbortSignal): Promise<void>
   /** Stops the instance immediately, whatever its role. Succeeds if it is not running. */

@@ -34,6 +34,7 @@ export async function replicateDisk(
   try {
     await begin(a1, a2)
     say("     a1 runs the service, and a2 has a copy")
+    await a2.run("cp /dev/sdb /var/lib/snapshot && sync")
     await move(a1, a2)
     say("     moved to a2")
     await cutPower(a2, a1)
@@ -41,6 +42,8 @@ export async function replicateDisk(
     await move(a1, a2)
     await pullCable(a2, a1)
     say("     a1 took over without the cable of a2, which returned as a replica")
+    await revertDisk(a1, a2)
+    say("     the reverted disk of a2 was recognised, and a1 kept its writes until the operator gave them up")
   } catch (cause) {
     for (const machine of machines)
       say(await machine.run("cat /proc/drbd; tail -n 50 /var/lib/agent.log").catch(String))
@@ -89,6 +92,27 @@ async function pullCable(primary: PairedMachine, other: PairedMachine): Promise<
   await primary.plug("on")
   await isFollowed(other, primary)
   await other.run("[ ! -e /srv/data/lost ]")
+}
+
+/** SPEC DR5, DR6. The operator chooses the reverted disk, although the primary has acknowledged more. */
+async function revertDisk(primary: PairedMachine, other: PairedMachine): Promise<void> {
+  for (const machine of [primary, other]) await machine.run("! grep 'earlier generation' /var/lib/agent.log")
+  await other.cutPower()
+  await write(primary, "on one disk only")
+  await primary.run("quorumbeat service stop files --yes")
+  await other.boot()
+  await other.run("cp /var/lib/snapshot /dev/sdb && sync")
+  await other.run(startAgent)
+  await other.until("finds its disk reverted", "grep -q 'earlier generation' /var/lib/agent.log")
+  await primary.until("accepts the loss", `quorumbeat service accept-loss files ${other.name} --yes`)
+  await primary.run("quorumbeat service start files")
+  await other.until("is the primary", isPrimary)
+  await primary.until("asks the operator", "quorumbeat status | grep 'drbdadm create-md data'")
+  await primary.run(
+    "grep -q 'cs:StandAlone.* ds:\\(UpToDate\\|Consistent\\)' /proc/drbd && grep -qa 'on one disk only' /dev/sdb",
+  )
+  await primary.run("drbdadm down data && drbdadm create-md --force data && drbdadm up data")
+  await isFollowed(other, primary)
 }
 
 /** The primary tells when writes wait for no other node, and when they do again. */

@@ -6,7 +6,7 @@
 import { millis } from "../../../protocol/units.ts"
 import { isActivationEpoch } from "../../core/replicated/activation-epoch.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
-import type { Position } from "../../core/step/replica.ts"
+import type { InstanceNote, Keep, Position } from "../../core/step/replica.ts"
 import type { Change, DriverContext, Right } from "../context.ts"
 import { missingProgram } from "../program.ts"
 import type { Peer, Progress, ReplicaResource, RoleFinding } from "../replica.ts"
@@ -26,10 +26,18 @@ const roles = new Map<number, RoleFinding>([
   [8, { kind: "primary" }],
 ])
 
+const notKeeping: InstanceNote = {
+  topic: "rejoin",
+  effect: "info",
+  text: "its replica command may delete the old data before a new copy is complete",
+}
+
 export class CommandReplica implements ReplicaResource {
   readonly #config: CommandResource
   readonly #context: DriverContext
   readonly #needed: readonly string[]
+  /** What the last `position` has declared about `rejoin`. */
+  #keepsData: boolean | undefined
 
   /** `needed`: other programs that the commands run. */
   constructor(config: CommandResource, context: DriverContext, needed: readonly string[] = []) {
@@ -63,8 +71,10 @@ export class CommandReplica implements ReplicaResource {
     throw new Error(`exit status ${status}`)
   }
 
-  rejoin(primary: Peer, signal: AbortSignal): Promise<void> {
-    return this.#succeed({ ...this.#change("rejoin", primary, signal), timeLimit: rejoinTimeout })
+  rejoin(primary: Peer, signal: AbortSignal, keep: Keep): Promise<void> {
+    const change = this.#change("rejoin", primary, signal)
+    const environment = { ...change.environment, QUORUMBEAT_KEEP: keep }
+    return this.#succeed({ ...change, environment, timeLimit: rejoinTimeout })
   }
 
   async position(): Promise<Position> {
@@ -73,9 +83,15 @@ export class CommandReplica implements ReplicaResource {
 
   /** A server may restart its offsets at 0 when it is promoted. */
   async progress(epoch: string | undefined): Promise<Progress> {
-    const { position, replicas } = await this.#readReport()
-    if (epoch === undefined || position.epoch === epoch) return { offset: position.offset, replicas }
-    return { offset: 0, replicas: replicas.map(({ name }) => ({ name, offset: 0 })) }
+    const { position, markable, replicas } = await this.#readReport()
+    const { offset, identity } = position
+    if (epoch === undefined || position.epoch === epoch) return { offset, markable, identity, replicas }
+    const atStart = replicas.map(({ name }) => ({ name, offset: 0 }))
+    return { offset: 0, markable: markable === undefined ? undefined : 0, identity, replicas: atStart }
+  }
+
+  notes(): readonly InstanceNote[] {
+    return this.#keepsData === false ? [notKeeping] : []
   }
 
   waitFor(nodes: readonly Peer[], _missing: number, signal: AbortSignal): Promise<void> {
@@ -105,6 +121,21 @@ export class CommandReplica implements ReplicaResource {
     return [...programs].map(missingProgram).find((problem) => problem !== undefined)
   }
 
+  /** Runs an action that only a built-in script has. */
+  protected act(verb: string, signal: AbortSignal): Promise<void> {
+    return this.#succeed(this.#change(verb, undefined, signal))
+  }
+
+  /** Returns the output of an action. */
+  protected async query(verb: string): Promise<string> {
+    const { replica = [], monitorTimeout: timeLimit, environment } = this.#config
+    const { status, stdout } = await this.#context
+      .ask({ verb, program: [...replica, verb], timeLimit, environment, logged: "stderr" })
+      .catch(failedIn(verb))
+    if (status !== 0) throw new Error(`${verb}: exit status ${status}`)
+    return stdout
+  }
+
   /** A recorded operation, so that the next control process kills any leftovers (SPEC RS6). */
   #change(verb: string, primary: Peer | undefined, signal: AbortSignal): Change {
     const { replica = [], startTimeout: timeLimit } = this.#config
@@ -123,24 +154,24 @@ export class CommandReplica implements ReplicaResource {
   }
 
   async #readReport(): Promise<Report> {
-    const { replica = [], monitorTimeout: timeLimit, environment } = this.#config
-    const verb = "position"
-    const { status, stdout } = await this.#context
-      .ask({ verb, program: [...replica, verb], timeLimit, environment, logged: "stderr" })
-      .catch(failedIn(verb))
-    if (status !== 0) throw new Error(`position: exit status ${status}`)
-    const report = parseReport(stdout)
+    const report = parseReport(await this.query("position"))
     if (report === undefined) throw new Error("position: no line EPOCH OFFSET")
+    this.#keepsData = report.keepsData
     return report
   }
 }
 
 interface Report {
   readonly position: Position
+  readonly markable: number | undefined
+  readonly keepsData: boolean
   readonly replicas: Progress["replicas"]
 }
 
-/** The first line is `EPOCH OFFSET`. A primary adds `NODE OFFSET` for each replica that it sends to. */
+/**
+ * The first line is `EPOCH OFFSET`, with optional words `NAME=VALUE`. Other words are ignored. A primary adds
+ * `NODE OFFSET` for each replica that it sends to.
+ */
 function parseReport(text: string): Report | undefined {
   const lines = text.trim().split("\n")
   const [own, ...replicas] = lines.map((line) => {
@@ -148,9 +179,17 @@ function parseReport(text: string): Report | undefined {
     return { name, offset: /^\d+$/.test(offset) ? Number(offset) : undefined }
   })
   if (own?.offset === undefined || !isActivationEpoch(own.name)) return undefined
-  const position = { epoch: own.name, offset: own.offset }
+  const word = (name: string, pattern: RegExp, expected: string): string | undefined => {
+    const value = new RegExp(`\\s${name}=(\\S+)`).exec(lines[0] ?? "")?.[1]
+    if (value === undefined || pattern.test(value)) return value
+    throw new Error(`position: expected ${expected} after ${name}=`)
+  }
+  const identity = word("identity", /^[\w.:-]{1,64}$/, "at most 64 letters, digits and . _ : -")
+  const markable = word("markable", /^\d+$/, "an offset")
   return {
-    position,
+    position: { epoch: own.name, offset: own.offset, ...(identity !== undefined && { identity }) },
+    markable: markable === undefined ? undefined : Number(markable),
+    keepsData: word("rejoin", /^keeps-data$/, "keeps-data") !== undefined,
     replicas: replicas.flatMap(({ name, offset }) => (offset === undefined ? [] : [{ name, offset }])),
   }
 }

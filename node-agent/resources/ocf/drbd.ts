@@ -9,13 +9,11 @@ import { readFileSync } from "node:fs"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
 import { ask, outputOf } from "../../host/programs/query.ts"
-import { CommandReplica } from "../command/replica.ts"
 import type { DriverContext } from "../context.ts"
 import type { Progress, ReplicaResource } from "../replica.ts"
 import { ocfVariables } from "./agent.ts"
 import type { OcfResource } from "./description.ts"
-import { ocfProgram } from "./metadata.ts"
-import { promotableVariables, scriptedAgent } from "./scripted.ts"
+import { promotableVariables, ScriptedReplica } from "./scripted.ts"
 
 /**
  * Variables that the agent always gets. A disk that stays disconnected until its promotion cannot be
@@ -50,9 +48,54 @@ wrong_settings() {
 }
 `
 
-/** For `follow`, exit status 3 causes this node's changes to be discarded (SPEC RS16). */
-export const drbdScript = `${settings}
-beside() { echo "/var/lib/drbd/quorumbeat-$OCF_RESKEY_drbd_resource.$1"; }
+/**
+ * DRBD's generation identifiers (SPEC DR5, DR6). `get-gi` prints CURRENT:BITMAP:HISTORY:HISTORY:FLAGS for
+ * each volume. The last digit of an identifier is left out here, because its lowest bit is the role.
+ */
+const generations = `
+none=000000000000000
+read_generations() {
+  local found now bitmap first second
+  found=$(drbd get-gi) || return
+  current= bitmaps= past=
+  while IFS=: read -r now bitmap first second _; do
+    current+=" \${now:0:15}" bitmaps+=" \${bitmap:0:15}" past+=" \${bitmap:0:15} \${first:0:15} \${second:0:15}"
+  done <<< "$found"
+}
+# Stores the last 256 generations that this disk has left behind, while it has the primary's data.
+record() (
+  all '* ro:*Primary* ds:UpToDate/*' || exit 0
+  exec 9< /var/lib/drbd && flock 9 && read_generations || exit
+  noted generations
+  ended=()
+  for each in $past $noted; do [[ "$none $current \${ended[*]}" == *$each* ]] || ended+=("$each"); done
+  [ "\${ended[*]:0:256}" = "$noted" ] || note generations "\${ended[*]:0:256}"
+)
+is_rolled_back() {
+  local each
+  noted generations
+  test -n "$noted" || return
+  read_generations || exit 1
+  for each in $current; do [[ $noted != *$each* ]] || return 0; done
+  return 1
+}
+may_discard() {
+  ! all '* ds:Inconsistent/*' || return 0
+  noted shared
+  # Without a bitmap, this disk began no generation of its own. So it is the peer that lacks one.
+  test -n "$noted" && read_generations && [[ $bitmaps != *$none* ]]
+}
+`
+
+/**
+ * For `follow`, exit status 3 means that DRBD refuses the connection, as it does after a split brain. The
+ * file `shared` names the peer while it has every write that this node has acknowledged as the primary.
+ */
+export const drbdScript = `${settings}${generations}
+note() {
+  local file=/var/lib/drbd/quorumbeat-$OCF_RESKEY_drbd_resource.$1
+  echo "$2" > "$file.new" && mv "$file.new" "$file" && sync "$file"
+}
 # Spawns no process, because a primary is polled several times a second.
 noted() { { read -r noted < "/var/lib/drbd/quorumbeat-$OCF_RESKEY_drbd_resource.$1"; } 2> /dev/null || noted=; }
 # The state of each volume, for example cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----
@@ -78,7 +121,7 @@ receive() {
     ! all 'cs:StandAlone *' || return 3
     sleep 0.1
   done
-  note epoch "$QUORUMBEAT_EPOCH"
+  note shared "" && note epoch "$QUORUMBEAT_EPOCH"
 }
 # Resumes suspended I/O once the last wait-for no longer names the peer.
 release() {
@@ -103,7 +146,18 @@ case $verb in
     fi
     ! all 'cs:StandAlone *' || drbd connect || exit 1
     receive ;;
+  record)
+    record || exit
+    ! all '* ro:Primary/*' || [[ $(drbd dump) == *before-resync-target* ]] ||
+      echo "a resync overwrites the old data in place, because DRBD has no before-resync-target handler" ;;
+  check-rejoin)
+    if all '* ro:*/Primary *' || may_discard; then exit 0; fi
+    echo "DRBD does not connect, and this disk may have the only copy of acknowledged writes"
+    name=$OCF_RESKEY_drbd_resource
+    echo "Save what you need. To overwrite it: drbdadm down $name && drbdadm create-md $name && drbdadm up $name" ;;
   rejoin)
+    ! all '* ro:*/Primary *' || exit 0
+    may_discard || exit 1
     disconnect
     drbd connect --discard-my-data && receive && exit
     echo "DRBD does not connect; the kernel's log says why"
@@ -121,16 +175,26 @@ case $verb in
     fi
     # An old primary that returns must not send before the next one is chosen.
     all '* ro:*/Primary *' || disconnect
-    noted epoch
-    if all '* ds:@(UpToDate|Consistent)/*'; then echo "\${noted:-0} 1"; else echo "0 0"; fi ;;
+    all '* ds:@(UpToDate|Consistent)/*' || { echo "0 0"; exit 0; }
+    if is_rolled_back; then
+      echo "the disk was rolled back to an earlier generation of its data" >&2
+      echo "0 1"
+    else
+      noted epoch
+      echo "\${noted:-0} 1"
+    fi ;;
+  release) note nodes "" && release ;;
   wait-for)
+    [ $# != 0 ] || note shared "" || exit 1
     note nodes "$*" || exit 1
-    all '* ro:Primary/*' || exit 0
-    release
-    until [ $# = 0 ] || all '* ds:*/UpToDate *'; do
-      sleep 0.1
-      look
-    done ;;
+    if all '* ro:Primary/*'; then
+      release
+      until [ $# = 0 ] || all '* ds:*/UpToDate *'; do
+        sleep 0.1
+        look
+      done
+    fi
+    [ $# = 0 ] || note shared "$*" ;;
   promote)
     disconnect
     look
@@ -138,7 +202,7 @@ case $verb in
     agent promote || exit
     # A node that does not connect leaves the in-sync set, and another wait-for reports that.
     until look; all '* ds:*/UpToDate *' || { noted nodes; [ -z "$noted" ]; }; do sleep 0.1; done
-    note epoch "$QUORUMBEAT_EPOCH" ;;
+    record && note epoch "$QUORUMBEAT_EPOCH" ;;
   # Everything that the file system has written is already on both nodes.
   demote) ;;
 esac
@@ -163,12 +227,15 @@ export function createDrbd(config: OcfResource, context: DriverContext): Replica
     return { ...drbdVariables, QUORUMBEAT_PEER: peer?.name ?? "" }
   }
   const script = { text: drbdScript, standIns: promoteAlone, variables }
-  return new DrbdReplica(scriptedAgent(config, script, context), context, [ocfProgram(config.agent)])
+  return new DrbdReplica(config, script, context)
 }
 
-class DrbdReplica extends CommandReplica {
-  readonly isDisk = true as const
+class DrbdReplica extends ScriptedReplica {
   #last: { readonly asked: string; readonly progress: Promise<Progress> } | undefined
+
+  releaseWrites(signal: AbortSignal): Promise<void> {
+    return this.act("release", signal)
+  }
 
   /** Polled several times a second. Spawns no process while DRBD's state is unchanged and needs no action. */
   override progress(epoch: string | undefined): Promise<Progress> {

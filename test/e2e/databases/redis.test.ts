@@ -1,90 +1,13 @@
-// Debian's Redis on two machines with real agents, run by the OCF agent. Each machine is a container, whose first process
-// is the agent. When that is killed, everything on the machine dies immediately.
+// Failover, switchover and restarts of a real Redis.
 
 import { spawn } from "node:child_process"
 import { once } from "node:events"
-import { writeFileSync } from "node:fs"
-import { join } from "node:path"
 import { expect, it } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
-import { nodeId, serviceName } from "../../../protocol/units.ts"
+import { nodeId } from "../../../protocol/units.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
-import { useLab } from "../lab.ts"
+import { cache, isInSync, names, password, timeout, useRedis, virtualIp } from "./redis-lab.ts"
 
-const names = ["a1", "a2"]
-const cache = serviceName("cache")
-const timeout = 60_000
-const virtualIp = "10.98.0.50"
-const password = "of-the-test"
-
-const settings = [
-  ...["bind * -::*", `requirepass ${password}`, `masterauth ${password}`, "dir /var/lib/redis"],
-  ...["appendonly yes", "repl-diskless-sync-delay 0", ""],
-]
-const timeouts = { start_timeout_ms: 120_000, stop_timeout_ms: 120_000, monitor_timeout_ms: 60_000 }
-
-const lab = useLab({
-  name: "redis",
-  sites: [{ name: "a", nodes: names, tieBreaker: "a2" }],
-  hasWitness: false,
-  machines: {
-    isContainer: true,
-    disks: {
-      data: { place: "/var/lib/redis", owner: "redis", bytes: 100 * 2 ** 20 },
-      configuration: { place: "/etc/redis", owner: "redis" },
-      run: { place: "/run/redis", owner: "redis" },
-    },
-  },
-  services: [
-    {
-      name: cache,
-      keys: { replicas: true, proof: "gate" },
-      resources: [
-        { kind: "ocf", name: "redis", agent: "ocf:heartbeat:redis", ...timeouts },
-        { kind: "ip", name: "address", address: `${virtualIp}/24` },
-      ],
-    },
-  ],
-  companions: ({ machines }) => {
-    machines.addGuest("client")
-    for (const machine of machines.all)
-      writeFileSync(join(machine.folder("configuration"), "redis.conf"), settings.join("\n"))
-  },
-})
-
-type Shown = StatusAnswer["status"]["services"][number]
-
-function shown(what: string, holds: (service: Shown) => boolean): Promise<string> {
-  let last = ""
-  const instead = (): string => last
-  return waitFor({ what, limit: timeout, interval: 100, instead }, async () => {
-    for (const agent of lab.cluster.agents) {
-      const service = (await agent.status())?.status.services.find(({ name }) => name === cache)
-      if (service === undefined) continue
-      last = JSON.stringify([service.state, service.reason, service.replicas])
-      if (service.owner !== undefined && holds(service)) return service.owner
-    }
-    return undefined
-  })
-}
-
-const isInSync = ({ state, replicas = [] }: Shown): boolean =>
-  state === "running" &&
-  replicas.every((each) => each.in_sync) &&
-  replicas
-    .map(({ role }) => role)
-    .sort()
-    .join() === "following,primary"
-
-/** Runs commands at the virtual IP over one connection, and returns one reply for each. */
-function ask(...commands: readonly string[]): readonly string[] {
-  const script = `printf '%s\\n' "$@" | REDISCLI_AUTH=${password} timeout 5 redis-cli -h ${virtualIp}`
-  return lab.machines
-    .of("client")
-    .run("sh", "-c", script, "ask", ...commands)
-    .trim()
-    .split("\n")
-}
+const { lab, shown, ask } = useRedis()
 
 it("[RD1] what a replica has confirmed outlives the machine of the primary, which returns as a replica", async () => {
   // Without a2, a1 has no quorum.
@@ -140,7 +63,7 @@ it("a snapshot is not lost because appendonly was only written into the file", a
   const owner = await shown("both in sync", isInSync)
   const other = names.find((name) => name !== owner) ?? ""
   const machine = lab.machines.of(other)
-  const cli = `REDISCLI_AUTH=${password} redis-cli -s /run/redis/redis.sock`
+  const cli = `REDISCLI_AUTH='${password}' redis-cli -s /run/redis/redis.sock`
   expect(ask("SET kept yes", "WAIT 1 5000")).toEqual(["OK", "1"])
   machine.run("sh", "-c", `${cli} save`)
   await lab.agent(other).kill()

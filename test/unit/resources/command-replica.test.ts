@@ -76,3 +76,25 @@ test("wait-for gets the names of the nodes", async () => {
   const replica = replicaOf('[ "$*" = "wait-for a2 a3" ]')
   await expect(replica.waitFor([peer, { ...peer, name: "a3" }], 0, signal)).resolves.toBeUndefined()
 })
+
+test("a program that declares nothing makes no marks, whatever else it prints, and the status says so", async () => {
+  const replica = replicaOf("echo 0.0.1.2 700 primary since=today")
+  expect(await replica.position()).toEqual({ epoch: "0.0.1.2", offset: 700 })
+  expect(await replica.progress("0.0.1.2")).toEqual({ offset: 700, replicas: [] })
+  expect(replica.notes()).toMatchObject([{ effect: "info", text: expect.stringContaining("may delete") }])
+})
+
+test("a program may declare its identity, a durable offset, and that rejoin keeps the data", async () => {
+  const replica = replicaOf("echo 0.0.1.2 700 markable=690 identity=7f-1 rejoin=keeps-data")
+  expect(await replica.position()).toEqual({ epoch: "0.0.1.2", offset: 700, identity: "7f-1" })
+  expect(await replica.progress("0.0.1.2")).toMatchObject({ markable: 690, identity: "7f-1" })
+  expect(await replica.progress("0.0.1.9")).toMatchObject({ markable: 0 })
+  expect(replica.notes()).toEqual([])
+  await expect(replicaOf("echo 0 1 markable=yes").position()).rejects.toThrow("an offset after markable=")
+})
+
+test.each(["all", "diverged-writes"] as const)("rejoin is told to keep %s", async (keep) => {
+  await expect(
+    replicaOf(`[ "$QUORUMBEAT_KEEP" = ${keep} ]`).rejoin(peer, signal, keep),
+  ).resolves.toBeUndefined()
+})

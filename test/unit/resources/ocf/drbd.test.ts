@@ -13,6 +13,7 @@ const settings = "resource data { disk { fencing resource-and-stonith; } net { p
 const program = `#!/bin/bash
 case $3 in
   dump) cat "$FOLDER/settings" ;;
+  get-gi) cat "$FOLDER/identifiers" ;;
   sh-minor) echo 0 ;;
   *)
     echo "\${*:3}" >> "$FOLDER/told"
@@ -27,13 +28,18 @@ interface Disk {
   readonly nodes?: string
   readonly epoch?: string
   readonly settings?: string
+  /** One digit for each generation identifier: current, bitmap, and two of the history. */
+  readonly generations?: string
+  /** Keeps the notes of earlier runs. */
+  readonly folder?: string
 }
 
 function run(disk: Disk, verb: string, ...more: readonly string[]) {
-  const folder = temporaryDirectory()
+  const { folder = temporaryDirectory(), generations = "A000" } = disk
   const file = (name: string, text: string) => writeFileSync(join(folder, name), text, { mode: 0o755 })
   const line = (state: string) => ` 0: ${state}\n`
-  mkdirSync(join(folder, "notes"))
+  mkdirSync(join(folder, "notes"), { recursive: true })
+  file("identifiers", `${[...generations].map((digit) => digit.repeat(16)).join(":")}:1:1:0:0:0:0:0\n`)
   file("drbdadm", program)
   file("agent", '#!/bin/bash\necho "agent $1" >> "$FOLDER/told"\n')
   file("told", "")
@@ -116,15 +122,45 @@ test("[DR4] incomplete data are not promoted", () => {
   expect(printed).toContain("the data is not up to date")
 })
 
-test("a replica whose data have diverged says so, and then undoes its changes", () => {
+test("a replica whose data have diverged says so", () => {
   expect(run({ state: alone, later: [follower] }, "follow")).toMatchObject({
     status: 0,
     told: "connect data",
   })
   expect(run({ state: alone, later: [alone] }, "follow")).toMatchObject({ status: 3 })
-  expect(run({ state: alone, later: [follower] }, "rejoin")).toMatchObject({
-    ...{ status: 0, told: "connect --discard-my-data data" },
-  })
+})
+
+test("[DR5] a disk in a generation that it had left has no epoch, until an operator has it promoted", () => {
+  const disk = { folder: temporaryDirectory(), state: alone, epoch: "0.0.1.1" }
+  run({ ...disk, state: follower, generations: "C0BA" }, "record")
+  run({ ...disk, state: follower, generations: "E0DC" }, "record")
+  const positions = ["A000", "E0DC", "3021"].map(
+    (generations) => run({ ...disk, generations }, "position").printed,
+  )
+  expect(positions).toEqual(["0 1", "0.0.1.1 1", "0.0.1.1 1"])
+  run({ ...disk, state: connected, generations: "A000" }, "record")
+  expect(run(disk, "position").printed).toBe("0.0.1.1 1")
+})
+
+test.each([
+  ["wrote alone only behind its closed gate", ["wait-for a2", "release"], "BA00", true],
+  ["acknowledged writes alone", ["wait-for a2", "wait-for", "release"], "BA00", false],
+  ["has a generation that the peer has lost", ["wait-for a2"], "B0A0", false],
+  ["was promoted by hand", ["wait-for a2", "follow"], "BA00", false],
+  ["has an unknown past", [], "BA00", false],
+])("[DR6] a disk that %s", (_, before, generations, isDiscarded) => {
+  const folder = temporaryDirectory()
+  for (const [verb = "", ...nodes] of before.map((line) => line.split(" ")))
+    expect(run({ folder, state: verb === "follow" ? follower : connected }, verb, ...nodes).status).toBe(0)
+  const disk = { folder, generations, state: alone, later: [follower] }
+  expect(run(disk, "check-rejoin").printed).toMatch(isDiscarded ? /^$/ : /only copy.*create-md data/s)
+  expect(run(disk, "rejoin").told).toBe(isDiscarded ? "connect --discard-my-data data" : "")
+})
+
+test("the status says if no handler takes a snapshot before a resync", () => {
+  expect(run({ state: connected }, "record").printed).toContain("no before-resync-target handler")
+  const handled = `${settings} handlers { before-resync-target /bin/true; }`
+  expect(run({ state: connected, settings: handled }, "record")).toMatchObject({ status: 0, printed: "" })
 })
 
 test("settings with which DRBD decides for itself are refused by name", () => {

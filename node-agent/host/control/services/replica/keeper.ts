@@ -197,7 +197,7 @@ export class ReplicaKeeper {
 
   /** Whether the service's other resources use the data directly, and so must stop first. */
   get isDisk(): boolean {
-    return this.#replica.isDisk === true
+    return this.#replica.releaseWrites !== undefined
   }
 
   /**
@@ -206,7 +206,7 @@ export class ReplicaKeeper {
    * hides them from clients (SPEC DR2).
    */
   async whileStopping<Result>(epoch: string, stopped: Promise<Result>): Promise<Result> {
-    if (!this.isDisk) return stopped
+    if (this.#replica.releaseWrites === undefined) return stopped
     const deadline = monotonicNow()
     let isOver = false
     const ended = stopped.finally(() => {
@@ -214,7 +214,7 @@ export class ReplicaKeeper {
     })
     while (!isOver) {
       if (monotonicNow() >= this.#context.rightUntil({ epoch, deadline }))
-        await failureOf(this.#replica.waitFor([], 0, new AbortController().signal))
+        await failureOf(this.#replica.releaseWrites(new AbortController().signal))
       await Promise.race([ended, sleep(retryAfter, undefined, { ref: false })])
     }
     return ended
