@@ -99,7 +99,7 @@ async function revertDisk(primary: PairedMachine, other: PairedMachine): Promise
   for (const machine of [primary, other]) await machine.run("! grep 'earlier generation' /var/lib/agent.log")
   await other.cutPower()
   await write(primary, "on one disk only")
-  await primary.run("quorumbeat service stop files --yes")
+  await primary.run("quorumbeat service stop files")
   await other.boot()
   await other.run("cp /var/lib/snapshot /dev/sdb && sync")
   await other.run(startAgent)

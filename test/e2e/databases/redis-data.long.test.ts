@@ -68,7 +68,7 @@ it("[RD4] writes that the new primary lacks are kept, and without room the sync 
   await lab.agent("a1").kill()
   await shown("a2 alone", ({ replicas = [] }) => replicas.filter((each) => each.in_sync).length === 1)
   expect(ask(`EVAL "return redis.call('SET', 'only-on-a2', string.rep('x', 4e6))" 0`)).toEqual(["OK"])
-  await service("stop", "--yes")
+  await service("stop")
   on("a2", "fallocate -l $(($(stat -f -c '%a * %S' .) - 2000000)) filler")
   on("a2", "for n in 1 2 3; do mkdir -p quorumbeat.diverged/200$n; done; chown -R redis quorumbeat.diverged")
   lab.agent("a1").start()

@@ -293,10 +293,11 @@ test("[RS4] an order that names an unknown node is not carried out for the other
 })
 
 test("[DR2] while a service without a right stops, a disk holds no write back", async () => {
-  const { keeper, verbs, runtimeDirectory } = keeperOf({ isDisk: true })
+  const verbs: string[] = []
+  const { keeper, runtimeDirectory } = keeperOf({ releaseWrites: async () => void verbs.push("release") })
   const stopping = Promise.withResolvers<string>()
   const ended = keeper.whileStopping("0.0.1.2", stopping.promise)
-  await eventually(() => verbs.includes("wait-for ") || undefined)
+  await eventually(() => verbs.includes("release") || undefined)
   stopping.resolve("stopped")
   expect(await ended).toBe("stopped")
 
