@@ -90,6 +90,7 @@ case $verb in
   start)
     prepare_start || exit
     agent start || exit
+    while inform default && has loading:1; do sleep 0.2; done
     ! is_logging || exit 0
     echo "appendonly is not yes, so a restart would lose data"
     agent stop
