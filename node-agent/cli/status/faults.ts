@@ -4,7 +4,7 @@ import type { Destination } from "../../../protocol/frames/paths.ts"
 import { isConfigurationRefused, partsOf, restored } from "../../core/quorum/witness-trouble.ts"
 import type { CloneStatus } from "../../core/service/clones.ts"
 import { gateFaultText } from "../../core/step/obstacle.ts"
-import { primaryDown } from "../../core/step/replica.ts"
+import { primaryDown, writesMissing } from "../../core/step/replica.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { unableAdvice, witnessAdvice } from "../explain/advice.ts"
 import { savedGateRemedy } from "../explain/saved-gate.ts"
@@ -164,7 +164,10 @@ function instanceFaults({ name, replicas = [] }: Status["services"][number]): re
   return replicas.flatMap(({ node, notes = [] }) =>
     notes
       .filter(({ effect, topic }) => effect !== "info" && topic !== primaryDown)
-      .map(({ text, fix }) => problem(`service ${name} on ${node}: ${text}`, fix)),
+      .map(({ topic, text, fix }) => ({
+        ...problem(`service ${name} on ${node}: ${text}`, fix),
+        ...(topic === writesMissing && { critical: true as const }),
+      })),
   )
 }
 

@@ -108,15 +108,24 @@ export function noteAfter(
   const isInSync = newestSet(node, service)?.nodes.includes(id) === true
   const wasHeld = before?.topic === writesMissing
   if (wasHeld && verdict?.kind !== "replaceable" && (verdict !== undefined || !isInSync)) return before
-  if (wasHeld) report(step, "writes-settled", name, service.name)
+  // The alert may be from before a restart of the agent, during which an operator removed the data.
+  const hasCaughtUp = before !== undefined && inspection?.isBehind === false
+  if (wasHeld || (hasCaughtUp && isOwnMarkLost(node, service)))
+    report(step, "writes-settled", name, service.name)
   if (verdict?.kind === "held") {
     const text = `it has acknowledged writes that the primary lacks, up to at least ${positionText(node, service, verdict.mark)}`
     report(step, "writes-missing", name, `service ${service.name}: ${text}`)
-    const fix = `Go back to them: quorumbeat service stop, accept-loss and start. Or give them up: quorumbeat service reinit ${service.name} ${name}`
+    const fix = `To go back to them, stop the service and run quorumbeat service accept-loss ${service.name} ${name}. To set them aside: quorumbeat service reinit ${service.name} ${name}`
     return { topic: writesMissing, effect: "no-failover", text, fix }
   }
   if (inspection?.isBehind !== true) return undefined
   return isInSync ? rolledBack : catchingUp
+}
+
+function isOwnMarkLost(node: ServiceState, service: ServiceConfig): boolean {
+  const [own, set] = [ownMark(node, service), newestSet(node, service)]
+  if (own === undefined || set === undefined || own.epoch === set.floor.epoch) return false
+  return comparePositions(own, forkOf(set, own.epoch) ?? own) > 0
 }
 
 const catchingUp: InstanceNote = { topic: belowMark, effect: "info", text: "has not caught up yet" }

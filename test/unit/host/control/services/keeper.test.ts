@@ -92,6 +92,15 @@ test("[RS2] [RS15] an instance starts as a replica, and follows the node that th
   keeper.end()
 })
 
+test("[RS37] data that was exchanged after it was chosen is not promoted", async () => {
+  const { keeper, verbs } = keeperOf()
+  const { epoch } = right
+  keeper.follow({ kind: "wait-for", epoch, set: "0.1.1", nodes: [], needed: { epoch, offset: 8 } })
+  expect(await failureOf(keeper.primary.start(right, signal))).toContain("lacks writes")
+  expect(verbs).not.toContain(`promote ${epoch}`)
+  keeper.end()
+})
+
 test.each(["follow", "promote"] as const)(
   "the order to %s lets a start go on that is under way",
   async (verb) => {

@@ -1,5 +1,5 @@
 /** What the status says about the copies of a service's data (SPEC RS37). */
-import type { ReplicaStatus, ReplicationStatus } from "../../core/service/replicas/status.ts"
+import type { ReplicaStatus, ReplicationStatus } from "../core/service/replicas/status.ts"
 
 const flawWords = {
   "no-data": "no data",

@@ -1,0 +1,168 @@
+/** Data that went back to a snapshot, with or without the agent's state (SPEC I9). */
+import { expect, test } from "vitest"
+import { judge } from "../../../node-agent/cli/status/verdict.ts"
+import { statusOf } from "../../../node-agent/core/status.ts"
+import { type InstanceNote, startTopics } from "../../../node-agent/core/step/replica.ts"
+import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import { replicaRoleOf } from "../../../node-agent/host/control/health/paths.ts"
+import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { contains } from "../../../node-agent/simulation/replicas/writes.ts"
+import { nodeId } from "../../../protocol/units.ts"
+import { calmConfigOf } from "../../support/calm.ts"
+import type { World } from "../world/world.ts"
+import { everywhere } from "./chaos.ts"
+import { acceptLoss, hasTicket, isActive, ledger, setAt, settled, started } from "./setup.ts"
+
+const instance = (world: World, id: number) => world.replicas.instance(nodeId(id), ledger)
+const status = (world: World, id: number) => statusOf(world.core(id), localTime(world.host(id), world.now))
+const replicasAt = (world: World, id: number) => status(world, id).services[0]?.replicas ?? []
+const alerts = (world: World) =>
+  world.log.map(({ event }) => event).filter((each) => each.startsWith("writes-"))
+
+const verdictAt = (world: World, id: number) =>
+  judge({ age_ms: 0, status: status(world, id), host: { gate: { kind: "none" } } } as unknown as StatusAnswer)
+
+function pair(config = calmConfigOf("1x2")): World {
+  const world = started(config)
+  return settled(world, () => setAt(world, 1).length === 2, 2_000)
+}
+
+/** Both nodes are off, and one has lost the last `age` ms. */
+function revert(world: World, id: number, what: "data" | "data-and-state", age = 4_000): World {
+  const snapshot = world.snapshot(id, ledger)
+  world.run(age)
+  world.powerOff(3 - id)
+  world.revert(snapshot, what)
+  return world
+}
+
+function expectInSync(world: World, primary: number): void {
+  const isInSync = () => isActive(world, primary) && setAt(world, primary).length === 2
+  expect(world.runUntil(isInSync, 90_000)).toBe(true)
+  expect(world.violations).toEqual([])
+}
+
+test.each([
+  [2, "data", 4_000],
+  [1, "data", 4_000],
+  [2, "data-and-state", 100_000],
+] as const)("[I9] [RS37] node %i waits for the other one after a rollback of its %s", (id, what, age) => {
+  const world = revert(pair(), id, what, age)
+  world.start(id)
+  world.run(60_000)
+  expect(verdictAt(world, id).not_running).toMatchObject([
+    {
+      text: expect.stringContaining(`n${id} has lost some of its data (it ends at`),
+      fix: expect.stringMatching(`^Bring back n${3 - id}.* accept-loss ledger n${id}$`),
+    },
+  ])
+  world.start(3 - id)
+  expectInSync(world, 3 - id)
+})
+
+test("[RS37] another database is refused, however far it is", () => {
+  const world = pair()
+  world.powerOff(1, 2)
+  const own = instance(world, 2)
+  own.data = own.data && { ...own.data, identity: "other" }
+  world.start(2)
+  world.run(60_000)
+  expect(status(world, 2).services[0]?.reason).toContain("n2 has a different database")
+})
+
+test("[RS37] a cold start waits for the last primary while it recovers", () => {
+  const world = pair()
+  world.powerOff(1, 2)
+  world.replicas.unstartable.add(`1:${ledger}`)
+  world.start()
+  const note = (...notes: readonly InstanceNote[]) =>
+    world.event(nodeId(1), { kind: "replica-told", service: ledger, told: { kind: "notes", notes } })
+  world.run(5_000)
+  note({ topic: startTopics.recovering, effect: "info", text: "is starting" })
+  expect(world.runUntil(() => isActive(world, 2), 60_000)).toBe(false)
+  note()
+  expect(world.runUntil(() => isActive(world, 2), 20_000)).toBe(true)
+})
+
+test("[RS37] a site with rolled-back data leaves the ticket to the other site", () => {
+  const world = revert(pair(everywhere(calmConfigOf("2x1"))), 1, "data-and-state")
+  world.start()
+  expectInSync(world, 2)
+  expect(hasTicket(world, 1)).toBe(false)
+})
+
+test("[RS37] a rolled-back standby is out of the set and has no readers until it has caught up", () => {
+  const world = pair()
+  const { data } = world.snapshot(2, ledger)
+  world.run(20_000)
+  world.books.broke(nodeId(2), ledger)
+  Object.assign(instance(world, 2), { data, speed: 2 })
+  // As after each start of an instance.
+  const set = `follow:${data?.epoch}`
+  world.replicas.carryOut(world.host(2), {
+    kind: "replicate",
+    service: ledger,
+    order: { kind: "tell-position", set },
+  })
+  world.run(100)
+  expect(replicaRoleOf("n2", replicasAt(world, 2))).toEqual({ role: "none" })
+  world.run(2_000)
+  expect(setAt(world, 1)).toEqual([1])
+  expectInSync(world, 1)
+  expect(replicaRoleOf("n2", replicasAt(world, 2)).role).toBe("replica")
+})
+
+test.each(["accept-loss", "reinit"])("[RS38] writes that the primary lacks stay until %s", (way) => {
+  // Too recent for the witness.
+  const world = revert(pair(), 2, "data-and-state")
+  const { data } = instance(world, 1)
+  world.books.excuse(nodeId(2), ledger)
+  world.start(2)
+  expect(world.runUntil(() => isActive(world, 2), 90_000)).toBe(true)
+  world.start(1)
+  world.run(10_000)
+  expect(alerts(world)).toEqual(["writes-missing"])
+  world.powerOff(1, 2)
+  world.start()
+  world.run(30_000)
+  expect(isActive(world, 2)).toBe(true)
+  expect(instance(world, 1).data === data).toBe(true)
+  expect(verdictAt(world, 2).faults.find(({ critical }) => critical)?.text).toContain(
+    "on n1: it has acknowledged writes",
+  )
+  if (way === "reinit") world.reinit(nodeId(1), ledger)
+  else {
+    world.command(1, { kind: "service-stop", service: ledger })
+    world.run(3_000)
+    acceptLoss(world, 1)
+    world.command(1, { kind: "service-start", service: ledger })
+  }
+  expectInSync(world, way === "reinit" ? 2 : 1)
+  expect(contains(instance(world, 2).data, data)).toBe(way === "accept-loss")
+  expect(instance(world, 2).setAside).toHaveLength(way === "reinit" ? 0 : 1)
+  expect(alerts(world).at(-1)).toBe("writes-settled")
+})
+
+test("[RS38] an old primary is simply rewound after an ordinary failover", () => {
+  const world = pair()
+  instance(world, 1).write(10)
+  world.powerOff(1)
+  expect(world.runUntil(() => isActive(world, 2), 60_000)).toBe(true)
+  world.start(1)
+  expectInSync(world, 2)
+  expect([instance(world, 1).setAside.length, alerts(world)]).toEqual([0, []])
+})
+
+test("[RS17] only --create starts an empty database", () => {
+  const world = pair()
+  world.powerOff(1)
+  world.wipe(2, ledger)
+  world.start(2)
+  world.run(60_000)
+  expect(verdictAt(world, 2).not_running[0]?.text).toContain("n2 has no data")
+  acceptLoss(world, 2)
+  expect(world.runUntil(() => isActive(world, 2), 5_000)).toBe(false)
+  expect(world.answers.at(-1)?.result.message).toContain("n2 has no usable data")
+  world.command(2, { kind: "service-accept-loss", service: ledger, node: nodeId(2), create: true })
+  expect(world.runUntil(() => isActive(world, 2), 10_000)).toBe(true)
+})
