@@ -93,10 +93,6 @@ export class InstanceJobs {
     return this.notes.some(({ topic }) => topic === primaryDown)
   }
 
-  get isReinitialising(): boolean {
-    return this.#job?.kind === "reinit" && this.#job.state === "running"
-  }
-
   get isHolding(): boolean {
     return this.#hold !== undefined
   }
