@@ -64,6 +64,24 @@ it.each([
   expect(ask(`GET ${key}`)).toEqual(["yes"])
 })
 
+it("[RD3] a node that is alone is not promoted with an older AOF, until the right one is back", async () => {
+  await shown("both in sync", isInSync)
+  on("a2", "tar cf old.tar appendonlydir")
+  await write("latest")
+  await Promise.all(names.map((name) => lab.agent(name).kill()))
+  on("a2", "mv appendonlydir good && tar xf old.tar")
+  lab.agent("a2").start()
+  await says(/data-lost|no-data/)
+  expect((await status())?.owner).toBeUndefined()
+  await lab.agent("a2").kill()
+  on("a2", "rm -r appendonlydir && mv good appendonlydir")
+  lab.agent("a2").start()
+  await shown("a2 is the primary", ({ state }) => state === "running")
+  expect(ask("GET latest")).toEqual(["yes"])
+  lab.agent("a1").start()
+  await shown("both in sync", isInSync)
+})
+
 it("[RD4] writes that the new primary lacks are kept, and without room the sync waits", async () => {
   await lab.agent("a1").kill()
   await shown("a2 alone", ({ replicas = [] }) => replicas.filter((each) => each.in_sync).length === 1)

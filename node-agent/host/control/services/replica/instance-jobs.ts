@@ -41,6 +41,8 @@ export interface Kept {
   readonly written: () => Position | undefined
   /** The latest follow order has taken effect. */
   readonly isFollowing: () => boolean
+  /** The replica has acknowledged writes that the primary lacks. */
+  readonly isHeld: () => boolean
   /** The primary whose data may replace the local data (SPEC RS16). */
   readonly source: () => Peer | undefined
   /** Cancels the verb in progress. The follow order is carried out again afterwards. */
@@ -169,6 +171,9 @@ export class InstanceJobs {
       if (!this.#kept.isFollowing()) return "its replica does not follow the primary"
       return this.#run(kind, () => this.#restartReplica())
     }
+    // The keeper calls `rejoin` for a held replica while this job runs (SPEC RS38).
+    if (kind === "reinit" && operations === undefined && this.#kept.isHeld())
+      return this.#run(kind, () => this.#untilFollowing())
     if (operations === undefined) return `resources of kind ${this.#config.kind} do not support this`
     if (kind === "restart") return this.#run(kind, () => this.#restartPrimary(operations))
     const how = kind === "reinit" ? "beside" : "delete-first"

@@ -125,6 +125,7 @@ export class ReplicaKeeper {
         return isOpen && epoch !== undefined && offset !== undefined ? { epoch, offset } : undefined
       },
       isFollowing: () => this.#following?.primary !== undefined && this.#following === this.#followed,
+      isHeld: () => this.#followed?.isHeld === true,
       source: () => {
         const { primary, mayReplace, isHeld } = this.#followed ?? {}
         return (mayReplace || isHeld) && this.#role === "replica"

@@ -411,6 +411,18 @@ test("[RS33] data is discarded only after the node has left the in-sync set", as
   keeper.end()
 })
 
+test("[RS38] reinit lets a held replica rejoin, also if its kind has no operations", async () => {
+  const { keeper, verbs } = keeperOf({ follow: async () => (isRejoined() ? "following" : "diverged") })
+  const isRejoined = (): boolean => verbs.includes("rejoin n1")
+  expect(keeper.jobs.begin("reinit")).toContain("do not support this")
+  keeper.follow({ kind: "follow", primary, mayReplace: false, isHeld: true })
+  keeper.beReplica()
+  expect(keeper.jobs.begin("reinit")).toBeUndefined()
+  await eventually(() => keeper.jobs.report.job?.state === "done" || undefined)
+  expect(isRejoined()).toBe(true)
+  keeper.end()
+})
+
 test("[RS34] only the last node in sync of a stopped service is released, until the service starts", async () => {
   const { keeper } = keeperOf(operationsOf([]))
   const see = (expected: boolean, ...inSync: readonly string[]): void => {
