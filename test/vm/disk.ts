@@ -42,6 +42,9 @@ export async function replicateDisk(
     await move(a1, a2)
     await pullCable(a2, a1)
     say("     a1 took over without the cable of a2, which returned as a replica")
+    await a2.until("has the service back", isPrimary)
+    await isFollowed(a2, a1)
+    await move(a2, a1)
     await revertDisk(a1, a2)
     say("     the reverted disk of a2 was recognised, and a1 kept its writes until the operator gave them up")
   } catch (cause) {
