@@ -11,6 +11,21 @@ import { asOwner, type Owner } from "./owner.ts"
 /** Progress is logged in steps of this many percent. */
 const progressStep = 10
 
+/** A command has failed. `output` is its own error line, in the C locale. */
+class CommandFailed extends Error {
+  readonly output: string
+
+  constructor(summary: string, output: string) {
+    super(output === "" ? summary : `${summary}: ${output}`)
+    this.output = output
+  }
+}
+
+/** PostgreSQL's tools exit with 1 after any error, so only their output tells the causes apart. */
+export function hasPrinted(cause: unknown, pattern: RegExp): boolean {
+  return cause instanceof CommandFailed && pattern.test(cause.output)
+}
+
 export class Work {
   readonly #context: DriverContext
   readonly #notes: Notes
@@ -68,7 +83,6 @@ export class Work {
       .run({ ...change, environment: { ...environment, LC_ALL: "C" } })
       .then((status) => (status === 0 ? undefined : `exit status ${status}`), reasonOf)
     this.#notes.set("copy", undefined)
-    const reason = firstError ?? last
-    if (failure !== undefined) throw new Error(`${what}: ${failure}${reason === "" ? "" : `: ${reason}`}`)
+    if (failure !== undefined) throw new CommandFailed(`${what}: ${failure}`, firstError ?? last)
   }
 }

@@ -52,7 +52,7 @@ export class Rejoining {
     })
   }
 
-  /** Always makes a full copy. Data that is damaged, or of another database, cannot be compared, so is kept. */
+  /** Always makes a full copy. Data that cannot be compared with the primary is kept. */
   reinit(primary: Peer, how: Reinit, signal: AbortSignal): Promise<void> {
     const instance = this.#instance
     return this.#replace(primary, signal, async (attempt) => {

@@ -7,6 +7,7 @@ import { shortageOf } from "../data/room.ts"
 import { markAsComplete, markAsUnfinished } from "../data/unfinished.ts"
 import { optionsOf, sessionSettings } from "../session.ts"
 import { until } from "../until.ts"
+import { hasPrinted } from "../work.ts"
 import type { Attempt } from "./copying.ts"
 import { withPrimary } from "./following.ts"
 import { type AskedPrimary, askPrimary, type ServerFacts } from "./lineage.ts"
@@ -29,7 +30,7 @@ export async function rewind(attempt: Attempt, own: ServerFacts, from: number, k
   await instance.shutDown(signal)
   await endTimeline(attempt, own, from)
   await runRewind(attempt, "checking the rewind", "--dry-run").catch((cause) => {
-    throw lasting.test(reasonOf(cause)) ? new CannotRewind(reasonOf(cause)) : cause
+    throw hasPrinted(cause, lasting) ? new CannotRewind(reasonOf(cause)) : cause
   })
   if (shortage === undefined) await keepData(instance, { kept, method: "copy" }, work, signal)
   else instance.options.printed(`rewinding without a spare copy: ${shortage.message}`)
@@ -38,7 +39,7 @@ export async function rewind(attempt: Attempt, own: ServerFacts, from: number, k
   await markAsUnfinished(instance, work, shortage === undefined ? "recoverable" : "lost")
   giveUpOriginal(instance)
   await runRewind(attempt, "rewinding").catch(async (cause) => {
-    if (shortage !== undefined && neverConnected.test(reasonOf(cause))) await markAsComplete(instance, work)
+    if (shortage !== undefined && hasPrinted(cause, neverConnected)) await markAsComplete(instance, work)
     throw cause
   })
 }
@@ -58,9 +59,7 @@ async function makeWritable({ instance, work, signal }: Attempt): Promise<void> 
   await work
     .script("making the files writable", instance.owner, script, partsOf(instance.data), signal)
     .catch((cause) => {
-      throw /not permitted|Permission denied/.test(reasonOf(cause))
-        ? new CannotRewind(reasonOf(cause))
-        : cause
+      throw hasPrinted(cause, /not permitted|Permission denied/) ? new CannotRewind(reasonOf(cause)) : cause
     })
 }
 
