@@ -113,7 +113,7 @@ const alsoLost = ({ pick, all, primary }: Scene, id: NodeId): readonly NodeId[] 
   without(pick([[], [primary], all, all]), id)
 
 /** Time in ms. The longest lets a node get the witness's vote. */
-const delays = [0, 3_000, 30_000]
+const delays = [0, 3_000, 70_000]
 
 /** The others lose power, return later than `first`, and may then need a crash recovery. */
 function returnFirst(

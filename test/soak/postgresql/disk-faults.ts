@@ -15,6 +15,8 @@ import { FailingStep } from "./steps.ts"
 
 /** Time in ms after which the nodes, and the witness, must remember a write (docs/limits.md). */
 const rememberedAfter = { nodes: 6_000, witness: 100_000 }
+/** Time in ms for a node that starts alone to be promoted. The witness may take it for a copy for 45 s (SPEC CP). */
+const aloneFor = 70_000
 /** Time in ms for a rewind or copy, with its retries. */
 const rejoinLimit = 180_000
 /** Time in ms. A standby that stands still for longer, as on a busy machine, may rightly leave the in-sync set. */
@@ -132,7 +134,7 @@ async function whileOff(
 ): Promise<string> {
   const { cluster } = scene.database
   const off = outage === "alone" ? [name] : scene.machines.all.map((each) => each.name)
-  const lead = outage === "alone" ? 0 : pick(scene, [0, 25_000, 25_000])
+  const lead = outage === "alone" ? 0 : pick(scene, [0, aloneFor])
   await cluster.turnOff(...off)
   await damage()
   await cluster.turnOn(name)
