@@ -15,6 +15,7 @@ import {
   type OperationRecord,
   operationsDirectory,
   runOperation,
+  type Tracking,
 } from "../host/programs/operation.ts"
 import { type Limits, type Outcome, statusOf } from "../host/programs/outcome.ts"
 import { OutputFile } from "../host/programs/output-file.ts"
@@ -98,8 +99,7 @@ interface Invocation extends Limits {
  * A command that activates the service needs the right, and is not started once the right has expired. It
  * also needs the signal, or the stop that follows a lost right would have to wait for it.
  */
-export type Change = Invocation &
-  (
+export type Change = Invocation & { readonly tracking?: Tracking | undefined } & (
     | { readonly action: "start" | "point"; readonly right: Right; readonly signal: AbortSignal }
     | { readonly action: Exclude<OperationRecord["action"], "start" | "point"> }
   )
@@ -119,6 +119,7 @@ export function createContext(
 ): DriverContext {
   const { service, runtimeDirectory } = shared
   let listener: Invocation["onLine"]
+  const lingering = new Set<number>()
   let file: OutputFile | undefined
   /** Opened on first use, because some kinds run no programs. */
   const output = (): OutputFile => {
@@ -145,15 +146,17 @@ export function createContext(
     const right = "right" in change ? change.right : undefined
     operations += 1
     const id = `${service}.${resource}.${verb}.${process.pid}-${operations}`
-    const outcome = await runOperation({
-      ...change,
-      record: { id, service, resource, action, boot: bootId() },
-      directory: operationsDirectory(runtimeDirectory),
-      environment: environmentOf(change),
-      output: output().forProgram(),
-      deadline: right && rightUntil(runtimeDirectory, service, right),
-      lease: right && { path: leaseFilePath(runtimeDirectory, service), epoch: right.epoch },
-    })
+    const outcome = await output().capture("change", (destination) =>
+      runOperation({
+        ...change,
+        record: { id, service, resource, action, boot: bootId() },
+        directory: operationsDirectory(runtimeDirectory),
+        environment: environmentOf(change),
+        output: destination,
+        deadline: right && rightUntil(runtimeDirectory, service, right),
+        lease: right && { path: leaseFilePath(runtimeDirectory, service), epoch: right.epoch },
+      }),
+    )
     output().drain()
     return outcome
   }
@@ -168,9 +171,11 @@ export function createContext(
     return statusOf(outcome)
   }
   const query = (question: Question): Promise<Answer> => {
-    const stderr = question.logged === undefined ? undefined : output().forProgram()
-    const stdout = question.logged === "all" ? stderr : undefined
-    return ask({ ...question, environment: environmentOf(question), stdout, stderr })
+    const asked = { ...question, environment: environmentOf(question), lingering }
+    if (question.logged === undefined) return ask(asked)
+    return output().capture("check", (stderr) =>
+      ask({ ...asked, stdout: question.logged === "all" ? stderr : undefined, stderr }),
+    )
   }
   return {
     ...shared,

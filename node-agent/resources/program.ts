@@ -11,6 +11,7 @@ import type { ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { codeOf } from "../../protocol/result.ts"
 import { type Millis, millis } from "../../protocol/units.ts"
 import type { Obstacle } from "../core/step/obstacle.ts"
+import type { Tracking } from "../host/programs/operation.ts"
 import { NotBegun } from "../host/programs/outcome.ts"
 import type { DriverContext, Question, Right } from "./context.ts"
 import { canRun, interpreterProblem } from "./interpreter.ts"
@@ -43,10 +44,11 @@ const stopped: Finding = { kind: "stopped" }
 
 export class ProgramResource implements Resource {
   readonly config: ResourceConfig
+  readonly isScripted = true
   readonly #programs: Programs
   readonly #context: DriverContext
-  /** `unknown` until the first probe, start or successful stop. */
-  #state: "unknown" | "stopped" | "may-run" = "unknown"
+  /** `unknown` until the first probe, start or successful stop. `found`: a probe found it running. */
+  #state: "unknown" | "stopped" | "found" | "may-run" = "unknown"
   /** What the last probe reported as not installed or not configured. */
   #unavailable: Obstacle | undefined
   /** Without `monitor`: a stop has failed since the last start, and an operator may have confirmed it. */
@@ -58,7 +60,15 @@ export class ProgramResource implements Resource {
     this.#context = context
   }
 
-  async start(right: Right, signal: AbortSignal): Promise<void> {
+  get monitorLine(): readonly string[] {
+    return this.#programs.line("monitor")
+  }
+
+  get startTimeout(): Millis | undefined {
+    return this.#programs.timeout?.("start")
+  }
+
+  async start(right: Right, signal: AbortSignal, tracking?: Tracking): Promise<void> {
     // Without its other programs, the resource could not be stopped, or would be reported as failed.
     const missing = this.#missingProgram()
     if (missing !== undefined) throw new Error(missing.detail)
@@ -67,7 +77,7 @@ export class ProgramResource implements Resource {
     this.#state = "may-run"
     try {
       await this.#succeed("start", right.epoch, (invocation) =>
-        this.#context.run({ ...invocation, action: "start", right, signal }),
+        this.#context.run({ ...invocation, action: "start", right, signal, tracking }),
       )
     } catch (cause) {
       if (this.#didNothing(cause)) this.#state = stateBefore
@@ -112,8 +122,8 @@ export class ProgramResource implements Resource {
       },
       (cause) => (isProbe && codeOf(cause) === "ENOENT" ? stopped : failedIn("monitor")(cause)),
     )
-    if (finding.kind === "running") this.#state = "may-run"
-    if (finding.kind === "stopped" && isProbe) this.#state = "stopped"
+    if (finding.kind === "running" && this.#state !== "found") this.#state = isProbe ? "found" : "may-run"
+    if (finding.kind === "stopped" && (isProbe || this.#state === "found")) this.#state = "stopped"
     return finding
   }
 

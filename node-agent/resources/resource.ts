@@ -8,8 +8,10 @@
  */
 import type { CloneConfig, ClusterConfig, ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../protocol/result.ts"
+import type { Millis } from "../../protocol/units.ts"
 import type { NodeStatus } from "../core/status.ts"
 import type { Obstacle } from "../core/step/obstacle.ts"
+import type { Tracking } from "../host/programs/operation.ts"
 import { NotBegun } from "../host/programs/outcome.ts"
 import type { DriverContext, Right } from "./context.ts"
 import type { Pointer, PointerContext } from "./pointer.ts"
@@ -33,8 +35,14 @@ export interface Resource {
   readonly config: ResourceConfig
   /** `monitor` only queries the kernel, so the checks of all such resources can run at the same moment. */
   readonly isCheckCheap?: boolean
+  /** Scripts start and check it: the agent tracks their processes, and its monitor may be a health check. */
+  readonly isScripted?: boolean
+  /** The command of that monitor. */
+  readonly monitorLine?: readonly string[]
+  /** Replaces the start timeout of the configuration. */
+  readonly startTimeout?: Millis | undefined
   /** Must not begin after the right has expired. Succeeds if the resource is already running. */
-  start(right: Right, signal: AbortSignal): Promise<void>
+  start(right: Right, signal: AbortSignal, tracking?: Tracking): Promise<void>
   /** A start will probably follow. Does nothing that clients see or that would have to be undone. */
   prepare?(): Promise<void>
   /**

@@ -2,7 +2,7 @@
 // `test/support/drivers/entries.ts`.
 
 import { once } from "node:events"
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -110,6 +110,23 @@ describe.each(subjects)("[H7] $title", ({ title, config, configWith, call, seen 
       expect(await call(owner, verb), verb).toBe("ok")
       expect(seen(owner) !== "", `active after ${verb}`).toBe(verb === "start")
     }
+  })
+
+  it("[S35] [S36] its monitor confirms a start and a stop, and exposes one that did nothing", async () => {
+    expect(await call(owner, "start", { verified: "skipped" })).toMatch(/^failed: no check has passed/)
+    expect(await call(owner, "start", { verified: "real" })).toBe("ok")
+    if (kinds[config.kind].endsWith === "node")
+      expect(await call(owner, "stop", { verified: "skipped" })).toBe("failed: it is still running")
+    expect(await call(owner, "stop", { verified: "real" })).toBe("ok")
+    expect([seen(owner), await call(owner, "monitor")]).toEqual(["", "stopped"])
+  })
+
+  it("[S37] a start, checks and a stop leave no process and no descriptor", async () => {
+    const descriptors = () => readdirSync(`/proc/${owner.pidOf(owner.child("control"))}/fd`).length
+    const before = descriptors()
+    for (const verb of ["start", "monitor", "monitor", "stop"] as const) await call(owner, verb)
+    await expect.poll(programs, timeout).toEqual([])
+    await expect.poll(descriptors, timeout).toBeLessThanOrEqual(before)
   })
 
   it("monitor and obstacle change nothing", async () => {

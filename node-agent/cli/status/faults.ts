@@ -139,10 +139,11 @@ export function logAdvice(nodes: readonly string[]): string {
 
 function brokenClones({ name, instances }: CloneStatus): readonly Problem[] {
   return instances
-    .filter(({ state, expected }) => expected && state !== "running")
-    .map(({ node, reason }) =>
-      problem(`${name} is not running on ${node}: ${reason || "it has not started yet"}`, logAdvice([node])),
-    )
+    .filter(({ state, expected }) => state === "failed" || (expected && state !== "running"))
+    .map(({ node, state, reason }) => {
+      const what = state === "failed" ? "has failed to stop" : "is not running"
+      return problem(`${name} ${what} on ${node}: ${reason || "it has not started yet"}`, logAdvice([node]))
+    })
 }
 
 /** A missing watchdog is reported as a fencing problem instead, and a check with its output. */

@@ -23,10 +23,11 @@ export interface Clone {
   readonly ordered: CloneOrder | undefined
   /** Undefined until the control process has probed the clone. */
   readonly runs: boolean | undefined
+  readonly stop?: "stopping" | "failed" | undefined
   readonly reason: string
 }
 
-const unknown: Clone = { ordered: undefined, runs: undefined, reason: "" }
+const unknown: Clone = { ordered: undefined, runs: undefined, stop: undefined, reason: "" }
 
 /** Called in each step. */
 export function driveClones(step: ServiceStep): void {
@@ -53,10 +54,10 @@ function orderFor({ ordered, self, config, activations }: ServiceState, clone: S
   return isNeeded ? "run" : "stop"
 }
 
-function tell(step: ServiceStep, service: ServiceName, { runs, reason }: Clone): void {
+function tell(step: ServiceStep, service: ServiceName, { runs, stop, reason }: Clone): void {
   const { node } = step
   if (runs === undefined || node.membership.kind !== "operational" || node.view === undefined) return
-  const phase = phaseOf(runs)
+  const phase = stop ?? phaseOf(runs)
   const known = node.view.phases.get(node.self.id)?.get(service)
   const shortReason = reason.slice(0, 80)
   if (known?.phase === phase && (runs || known.reason === shortReason)) return
@@ -71,7 +72,7 @@ export interface CloneStatus {
   /** One for each of its nodes in the membership. Other sites do not report their clones. */
   readonly instances: readonly {
     readonly node: string
-    readonly state: "running" | "stopped"
+    readonly state: "running" | "stopped" | "stopping" | "failed"
     readonly reason: string
     /** Neither the node's standby nor maintenance keeps it from running. */
     readonly expected: boolean
@@ -88,7 +89,8 @@ export function clonesStatus({ config, ordered, view }: ServiceState): readonly 
       const isRunning = reported?.phase === "running"
       const expected = !isInStandby(ordered, id) && ordered.maintenance !== true
       const reason = isRunning ? "" : (reported?.reason ?? "")
-      return [{ node, state: isRunning ? "running" : "stopped", reason, expected }]
+      const state = (["running", "stopping", "failed"] as const).find((each) => each === reported?.phase)
+      return [{ node, state: state ?? "stopped", reason, expected }]
     }),
   }))
 }
@@ -96,8 +98,8 @@ export function clonesStatus({ config, ordered, view }: ServiceState): readonly 
 /** For the report to a new membership, so that a takeover needs no further message. */
 export function clonePhases({ config, clones }: ServiceState) {
   return (config.clones ?? []).map(({ name }) => {
-    const { runs, reason } = clones.get(name) ?? unknown
-    return { service: name, phase: phaseOf(runs), epoch: null, reason: reason.slice(0, 80) }
+    const { runs, stop, reason } = clones.get(name) ?? unknown
+    return { service: name, phase: stop ?? phaseOf(runs), epoch: null, reason: reason.slice(0, 80) }
   })
 }
 
@@ -106,11 +108,13 @@ export function onCloneReport(
   reported: NodeEvent & { readonly kind: "clone-told" },
 ): void {
   const { node } = step
-  const { service, runs, reason } = reported
+  const { service, runs, stop, reason } = reported
   const before = node.clones.get(service) ?? unknown
-  node.clones = withEntry(node.clones, service, { ...before, runs, reason })
-  if (before.runs === undefined || before.runs === runs || before.ordered !== "run") return
+  node.clones = withEntry(node.clones, service, { ...before, runs, stop, reason })
   const where = `on ${node.self.name}`
+  if (stop === "failed") report(step, "service-stop-failed", service, `${where}: ${reason}`)
+  else if (before.stop === "failed") report(step, "service-cleared", service, `${where}: it has stopped`)
+  if (before.runs === undefined || before.runs === runs || before.ordered !== "run") return
   if (runs) report(step, "service-able", service, where)
   else report(step, "service-unable", service, `${where}: ${reason}`)
 }

@@ -41,12 +41,19 @@ export async function endLeftovers(
 }
 
 /**
- * Kills the leftovers of one service. Call it only while no operation of that service is running, except
+ * Kills the leftovers of one service or resource. Call it only while none of its operations runs, except
  * those of its pointers, which a stop does not wait for (SPEC PT5).
  */
-export async function endLeftoversOf(service: string, directory: string): Promise<readonly Leftover[]> {
+export async function endLeftoversOf(
+  service: string,
+  directory: string,
+  resource?: string,
+): Promise<readonly Leftover[]> {
   const records = recordsIn(directory).filter(
-    (record) => record.service === service && record.action !== "point",
+    (record) =>
+      record.service === service &&
+      record.action !== "point" &&
+      (resource ?? record.resource) === record.resource,
   )
   return endAll(directory, records, pidFileTimeout)
 }

@@ -49,8 +49,14 @@ export interface OperationOptions extends Limits {
   readonly deadline: AdjustedInstant | undefined
   /** The lease file that extends the deadline while it has this epoch. */
   readonly lease?: { readonly path: string; readonly epoch: string } | undefined
-  /** A pipe would break programs that outlive this process. */
   readonly output: ProgramOutput
+  readonly tracking?: Tracking | undefined
+}
+
+/** How the processes of a start can be found later (`started-processes.ts`). */
+export interface Tracking {
+  readonly mark: number
+  readonly spawned: (session: number) => void
 }
 
 export const operationsDirectory = (runtimeDirectory: string): string => join(runtimeDirectory, "operations")
@@ -73,6 +79,8 @@ export const late: Outcome = notBegun("the right to start has expired")
  *
  * $4 is the lease file, $5 the epoch, and $6 what converts the file's deadline to uptime. The clock is read
  * after the file. A late child empties the PID file, because a program may exit with the same status.
+ *
+ * $7 is the mark, if any. The option for its limit is -x in bash and -w in dash.
  */
 const wrapper = `
 set -C
@@ -87,7 +95,8 @@ renewed() {
   case $lease_end in 0* | *[!0-9]*) false ;; ???????*) before $((\${lease_end%??????} + $3)) ;; *) false ;; esac
 }
 [ "$2" -eq 0 ] || before "$2" || renewed "$4" "$5" "$6" || { true >| "$1"; exit ${lateStatus}; }
-shift 6
+[ -z "$7" ] || { ulimit -S -x "$7" || ulimit -S -w "$7"; } 2> /dev/null
+shift 7
 exec "$@"`
 
 /** Spawns the program before it returns. A timeout or an abort kills the whole process group. */
@@ -106,6 +115,7 @@ export async function runOperation(options: OperationOptions): Promise<Outcome> 
     env: { ...inherited, ...environment, QUORUMBEAT_OPERATION: record.id },
     cwd: options.isBare === true ? "/" : undefined,
   })
+  if (child.pid !== undefined) options.tracking?.spawned(child.pid)
   feed(child, options.input)
   const outcome = await outcomeOf(child, options).then(
     (ended) => unwrapped(ended, pidPath(directory, record.id)),
@@ -149,7 +159,14 @@ export function revokeOperation(directory: string, id: string): boolean {
 }
 
 /** The command line that records its PID, checks its deadline and execs the program. */
-function wrapped({ directory, record, deadline, lease, program }: OperationOptions): readonly string[] {
+function wrapped({
+  directory,
+  record,
+  deadline,
+  lease,
+  program,
+  tracking,
+}: OperationOptions): readonly string[] {
   const latest = uptimeDeadline(deadline)
   // A suspend after this moment makes the converted deadlines earlier, never later.
   const offset = lease === undefined ? 0 : asUptime(adjustedInstant(0))
@@ -164,6 +181,7 @@ function wrapped({ directory, record, deadline, lease, program }: OperationOptio
     String(latest),
     record.action,
     ...renewal,
+    String(tracking?.mark ?? ""),
     ...program,
   ]
 }

@@ -1,6 +1,5 @@
 /**
- * Output of a resource's programs. They write to a file instead of a pipe, because a service that outlives
- * this process would fail when it writes to a broken pipe.
+ * Output of a resource's programs. It is collected in a file, because a service may outlive this process.
  *
  * The file is read and truncated when a program exits, and every second.
  *
@@ -12,6 +11,8 @@ import { closeSync, fstatSync, ftruncateSync, openSync, readSync, statfsSync, wr
 import { join } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
 import { createPrivateDirectory } from "../files/lease.ts"
+import { loadNative } from "../kernel/native.ts"
+import { OutputPipe } from "./output-pipe.ts"
 
 /** Maximum bytes logged per read. The rest is dropped, and its size is logged. */
 const bytesPerDrainMax = 16 * 1024
@@ -40,7 +41,25 @@ export class OutputFile {
     this.#timer.unref()
   }
 
-  /** The output destination for the next program. */
+  /**
+   * Calls `run`, which spawns a program at once, with a destination that cannot fill the disk. The program of
+   * a `change` continues if this process is killed. Without the C library, programs get the file itself.
+   */
+  async capture<T>(kind: "change" | "check", run: (output: ProgramOutput) => Promise<T>): Promise<T> {
+    const native = await loadNative()
+    const file = this.forProgram()
+    if (file === "ignore" || native.kind === "error") return await run(file)
+    const pipe = new OutputPipe(native.value, () => this.#descriptor)
+    try {
+      const ended = run(pipe.writeEnd)
+      if (kind === "change") pipe.prepareRelay()
+      return await ended
+    } finally {
+      pipe.close()
+    }
+  }
+
+  /** The file, if it can take the output of the next program. */
   forProgram(): ProgramOutput {
     if (this.#descriptor === undefined) return "ignore"
     const problem = this.#problemOf(this.#descriptor)

@@ -11,18 +11,19 @@ export interface ProcessStat {
   readonly name: string
   readonly parent: number
   readonly group: number
+  readonly session: number
   /** In clock ticks since boot. */
   readonly startTime: string
   readonly alive: boolean
 }
 
 /** Time in ms between SIGTERM and SIGKILL. */
-const terminationGrace = 2_000
+export const terminationGrace = 2_000
 /**
  * Time in ms after SIGKILL. A process that survives it waits in the kernel, for example for a broken disk,
  * and may still act later.
  */
-const killTimeout = 5_000
+export const killTimeout = 5_000
 const pollInterval = 20
 
 /** Reads a line of /proc/<pid>/stat. The process name in it may contain spaces and brackets. */
@@ -31,7 +32,7 @@ export function parseStat(line: string): ProcessStat | undefined {
   const closing = line.lastIndexOf(") ")
   if (opening < 0 || closing < 0) return undefined
   const fields = line.slice(closing + 2).split(" ")
-  const [state, parent, group] = fields
+  const [state, parent, group, session] = fields
   const startTime = fields[19]
   if (state === undefined || group === undefined || startTime === undefined) return undefined
   return {
@@ -39,6 +40,7 @@ export function parseStat(line: string): ProcessStat | undefined {
     name: line.slice(opening + 2, closing),
     parent: Number(parent),
     group: Number(group),
+    session: Number(session),
     startTime,
     alive: state !== "Z" && state !== "X",
   }
@@ -64,7 +66,7 @@ export function isProgramRunning(name: string): boolean {
   return runningProcesses().some((process) => process.name === name)
 }
 
-function runningProcesses(): readonly ProcessStat[] {
+export function runningProcesses(): readonly ProcessStat[] {
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name))
     .flatMap((name) => readStat(Number(name)) ?? [])
@@ -85,17 +87,18 @@ export function environmentOf(pid: number): readonly string[] | undefined {
  * survive.
  */
 export async function endGroup(group: number, grace = terminationGrace): Promise<boolean> {
-  signalGroup(group, "SIGTERM")
+  sendSignal(-group, "SIGTERM")
   if (await isGroupEmpty(group, grace)) return true
-  signalGroup(group, "SIGKILL")
+  sendSignal(-group, "SIGKILL")
   return isGroupEmpty(group, killTimeout)
 }
 
-function signalGroup(group: number, signal: NodeJS.Signals): void {
+/** A negative target is a group. Returns `false` if no such process exists. */
+export function sendSignal(target: number, signal: NodeJS.Signals | 0): boolean {
   try {
-    process.kill(-group, signal)
+    return process.kill(target, signal)
   } catch {
-    // The group is already empty.
+    return false
   }
 }
 

@@ -6,7 +6,7 @@ import { spawn } from "node:child_process"
 import type { Readable } from "node:stream"
 import { feed, type Limits, outcomeOf, statusOf } from "./outcome.ts"
 import type { ProgramOutput } from "./output-file.ts"
-import { endGroup } from "./processes.ts"
+import { endGroup, groupMembers, sendSignal } from "./processes.ts"
 
 export interface Query extends Limits {
   readonly program: readonly string[]
@@ -19,7 +19,12 @@ export interface Query extends Limits {
   /** Output without a destination is returned in the answer. */
   readonly stdout?: ProgramOutput | undefined
   readonly stderr?: ProgramOutput | undefined
+  /** The process groups that earlier runs have left. With it, their number is bounded (SPEC S37.2). */
+  readonly lingering?: Set<number>
 }
+
+/** Beyond `kept` groups, the processes that a run leaves are killed. At `max`, even that has not helped. */
+const lingeringGroups = { kept: 4, max: 16 }
 
 export interface Answer {
   readonly status: number
@@ -30,6 +35,11 @@ export interface Answer {
 /** Rejects if the program cannot be run, is killed, exceeds its time limit or is cancelled. */
 export async function ask(query: Query): Promise<Answer> {
   if (query.signal?.aborted === true) throw new Error("cancelled")
+  const { lingering = new Set() } = query
+  for (const group of lingering)
+    if (!sendSignal(-group, 0) || (lingering.size >= lingeringGroups.max && groupMembers(group).length === 0))
+      lingering.delete(group)
+  if (lingering.size >= lingeringGroups.max) throw new Error("its earlier runs cannot be killed")
   const [name = "", ...parameters] = query.program
   const inherited = query.isBare === true ? { PATH: process.env.PATH } : process.env
   const child = spawn(name, parameters, {
@@ -42,7 +52,11 @@ export async function ask(query: Query): Promise<Answer> {
   const stdout = collect(child.stdout)
   const stderr = collect(child.stderr)
   const outcome = await outcomeOf(child, query)
-  if (outcome.kind !== "exited" && child.pid !== undefined) void endGroup(child.pid)
+  if (child.pid !== undefined && sendSignal(-child.pid, 0)) {
+    lingering.add(child.pid)
+    if (lingering.size > lingeringGroups.kept) sendSignal(-child.pid, "SIGKILL")
+    else if (outcome.kind !== "exited") void endGroup(child.pid)
+  }
   // A process that has left the group may hold the pipes open.
   child.stdout?.destroy()
   child.stderr?.destroy()

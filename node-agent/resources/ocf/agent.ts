@@ -10,6 +10,7 @@
 import { elapsed, type Millis, type ServiceName } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
+import type { Tracking } from "../../host/programs/operation.ts"
 import type { CloneInstance, DriverContext, Right } from "../context.ts"
 import type { Pointer } from "../pointer.ts"
 import { type ProgramAction, ProgramResource, type Programs } from "../program.ts"
@@ -67,10 +68,10 @@ export class OcfAgent extends ProgramResource {
     })
   }
 
-  override async start(right: Right, signal: AbortSignal): Promise<void> {
+  override async start(right: Right, signal: AbortSignal, tracking?: Tracking): Promise<void> {
     await this.#firstCheck
     if (this.#problems.length > 0) throw new Error(this.#problems.join("; "))
-    await super.start(right, signal)
+    await super.start(right, signal, tracking)
   }
 
   override async monitor(epoch: string, signal?: AbortSignal): Promise<Finding> {

@@ -4,11 +4,12 @@
  */
 import "../runner/keep-compiled.ts"
 import { createKeeper } from "../../../node-agent/host/control/services/replica/keeper.ts"
+import { VerifiedResource } from "../../../node-agent/host/control/services/sequence/verified-resource.ts"
 import { driverOf } from "../../../node-agent/resources/drivers.ts"
 import { failedCheck, failureOf, type Resource } from "../../../node-agent/resources/resource.ts"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
-import { serviceName, siteId } from "../../../protocol/units.ts"
-import { contextOf, rightOf } from "../driver-context.ts"
+import { millis, serviceName, siteId } from "../../../protocol/units.ts"
+import { contextOf, rightOf, signal as uncancelled } from "../driver-context.ts"
 
 export interface Request {
   /** The first request for a service creates its resource. */
@@ -16,6 +17,8 @@ export interface Request {
   readonly config: ResourceConfig
   readonly hasReplicas: boolean
   readonly verb: "start" | "stop" | "monitor" | "obstacle"
+  /** Goes through the runner's verification. `skipped` also replaces the driver's verb by a false success. */
+  readonly verified?: "real" | "skipped"
   readonly epoch: string
   /** Time in ms until the right expires. */
   readonly right?: number
@@ -63,9 +66,33 @@ async function call(resource: Resource, { verb, epoch, right, cancelAfter }: Req
   return failure === undefined ? "ok" : `failed: ${failure}`
 }
 
+async function callVerified(resource: Resource, request: Request): Promise<string> {
+  const { service, verb, epoch, hasReplicas: isPrimary } = request
+  const limit = millis(200)
+  const lying: Resource = {
+    config: { ...resource.config, startTimeout: limit, stopTimeout: limit },
+    start: async () => undefined,
+    stop: async () => undefined,
+    monitor: (...parameters) => resource.monitor(...parameters),
+    obstacle: () => resource.obstacle(),
+    precheck: () => resource.precheck(),
+  }
+  const context = contextOf(runtimeDirectory, { service: serviceName(service) })
+  const verified = new VerifiedResource(request.verified === "real" ? resource : lying, context, {
+    isDependent: false,
+    isPrimary,
+  })
+  const failure = await failureOf(
+    verb === "stop"
+      ? verified.stop(epoch)
+      : verified.start(rightOf(epoch), uncancelled).then(() => verified.verifyStart(epoch, uncancelled)),
+  )
+  return failure === undefined ? "ok" : `failed: ${failure}`
+}
+
 process.on("message", async (request: Request) => {
   const resource = resources.get(request.service) ?? create(request)
   resources.set(request.service, resource)
-  const result = await call(resource, request)
+  const result = await (request.verified === undefined ? call : callVerified)(resource, request)
   process.send?.({ result, said: said.splice(0) } satisfies Reply)
 })

@@ -138,25 +138,27 @@ class CheckRunner {
       this.#account = account.value
     }
     this.#lastLine = ""
-    const outcome = await runOperation({
-      record: { id: randomUUID(), service: name, resource: name, action: "check", boot: bootId() },
-      directory: this.#directory,
-      program: [...(this.#account?.prefix ?? []), ...run],
-      environment: {
-        ...this.#account?.environment,
-        QUORUMBEAT_CLUSTER: config.name,
-        QUORUMBEAT_SITE: node.site,
-        QUORUMBEAT_NODE: node.name,
-        QUORUMBEAT_CHECK: name,
-      },
-      ...{
-        isBare: user !== undefined,
-        deadline: undefined,
-        output: file.forProgram(),
-        timeLimit: timeout,
-        signal,
-      },
-    })
+    const outcome = await file.capture("check", (output) =>
+      runOperation({
+        record: { id: randomUUID(), service: name, resource: name, action: "check", boot: bootId() },
+        directory: this.#directory,
+        program: [...(this.#account?.prefix ?? []), ...run],
+        environment: {
+          ...this.#account?.environment,
+          QUORUMBEAT_CLUSTER: config.name,
+          QUORUMBEAT_SITE: node.site,
+          QUORUMBEAT_NODE: node.name,
+          QUORUMBEAT_CHECK: name,
+        },
+        ...{
+          isBare: user !== undefined,
+          deadline: undefined,
+          output,
+          timeLimit: timeout,
+          signal,
+        },
+      }),
+    )
     file.drain()
     this.#mayLinger = outcome.kind === "not-ended"
     if (outcome.kind === "exited" && outcome.status === 0) return undefined

@@ -207,7 +207,10 @@ class CloneKeeper {
       case "service-stopped":
         return this.#enter("stopped", this.#stopReason)
       case "service-stop-failed":
-        return this.#withBackoff(() => this.#stop(reason))
+        this.#report(false, reason, "failed")
+        // Otherwise a clone that had run for long would be retried without a pause.
+        this.#startedAt = monotonicNow()
+        return this.#withBackoff(() => this.#runner?.stop(this.#operation))
     }
   }
 
@@ -217,11 +220,11 @@ class CloneKeeper {
     this.#reconcile()
   }
 
-  #report(runs: boolean, reason: string): void {
-    const summary = `${runs} ${reason}`
+  #report(runs: boolean, reason: string, stop?: "stopping" | "failed"): void {
+    const summary = `${runs} ${reason} ${stop}`
     if (summary === this.#lastReport) return
     this.#lastReport = summary
-    this.#emit({ kind: "clone-told", service: this.#name, runs, reason })
+    this.#emit({ kind: "clone-told", service: this.#name, runs, reason, stop })
   }
 
   /** Moves the clone towards the ordered state. */
@@ -253,7 +256,7 @@ class CloneKeeper {
     clearTimeout(this.#timer)
     this.#state = "stopping"
     this.#stopReason = reason
-    this.#report(false, reason)
+    this.#report(false, reason, "stopping")
     this.#operation += 1
     this.#runner?.stop(this.#operation)
   }

@@ -31,6 +31,9 @@ const stoppedIntervalMin = millis(10_000)
 /** Time in ms until a check without a clear result is repeated. */
 const repeatInterval = 1_000
 
+/** Time in ms until a start or stop is checked again. It is less than the hold of a rehearsal. */
+const firstInterval = 2_000
+
 export interface MonitorOptions {
   readonly service: ServiceName
   readonly resources: readonly Resource[]
@@ -40,6 +43,8 @@ export interface MonitorOptions {
   readonly obstacleOf: (resource: Resource) => Promise<Obstacle | undefined>
   /** Set if the gate is the fencing of the service. It is checked while the service runs. */
   readonly bypass?: GateBypass | undefined
+  /** Takes each periodic finding of a resource that should be stopped. */
+  readonly probed?: (resource: Resource, finding: Finding) => void
   /** Called after each periodic check. */
   readonly checked?: () => void
   readonly emit: (event: ControlEvent) => void
@@ -73,11 +78,12 @@ export class Monitors {
     this.#options = options
   }
 
-  begin(): void {
+  begin(firstCheck: "soon" | "regular" = "regular"): void {
     // A cancelled check may have left an entry.
     this.#inconclusive.clear()
     this.#failedProbes.clear()
-    for (const resource of this.#options.resources) this.#checkLater(resource)
+    for (const resource of this.#options.resources)
+      this.#checkLater(resource, firstCheck === "soon" && !resource.isCheckCheap ? firstInterval : undefined)
     if (this.#options.expected() === "running") this.#options.bypass?.begin()
   }
 
@@ -112,9 +118,9 @@ export class Monitors {
     this.#options.bypass?.end()
   }
 
-  #checkLater(resource: Resource): void {
+  #checkLater(resource: Resource, within = Number.POSITIVE_INFINITY): void {
     const schedule = resource.isCheckCheap === true ? atNextTick : afterInterval
-    const cancel = schedule(this.#intervalOf(resource), () => {
+    const cancel = schedule(Math.min(this.#intervalOf(resource), within), () => {
       this.#scheduled.delete(cancel)
       void this.#check(resource)
     })
@@ -141,6 +147,7 @@ export class Monitors {
     const standing = expected() === "stopped" ? await resource.standingObstacle?.() : undefined
     if (!this.#checks.delete(check)) return
     this.#options.checked?.()
+    if (expected() === "stopped") this.#options.probed?.(resource, finding)
     if (standing !== undefined) emit({ kind: "service-looked-at", service, obstacle: standing })
     if (isExpected) this.#inconclusive.delete(resource)
     if (expected() === "stopped" && finding.kind === "failed") {

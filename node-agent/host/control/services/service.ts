@@ -26,11 +26,9 @@ import {
 } from "../../../resources/context.ts"
 import { driverOf } from "../../../resources/drivers.ts"
 import { kindOf } from "../../../resources/kinds.ts"
-import { type Finding, failureOf, neverStarted, type Resource } from "../../../resources/resource.ts"
-import { isRenewed, rightUntil } from "../../files/lease.ts"
+import { type Finding, neverStarted, type Resource } from "../../../resources/resource.ts"
+import { rightUntil } from "../../files/lease.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
-import { endLeftoversOf, type Leftover } from "../../programs/leftovers.ts"
-import { operationsDirectory } from "../../programs/operation.ts"
 import { NotBegun } from "../../programs/outcome.ts"
 import { GateBypass } from "../fence/gate-bypass.ts"
 import type { ControlEvent } from "../messages.ts"
@@ -42,6 +40,8 @@ import type { PointerTimes } from "./pointer-keeper.ts"
 import { Pointers } from "./pointers.ts"
 import { Prechecks } from "./prechecks.ts"
 import { createKeeper, type ReplicaKeeper } from "./replica/keeper.ts"
+import { cancelledByStop, endOperations, type Sequence, startFrom, stopAll } from "./sequence/sequence.ts"
+import { VerifiedResource } from "./sequence/verified-resource.ts"
 
 export interface ServiceOptions extends Omit<ServiceContext, "service" | "serviceNodes"> {
   readonly service: ServiceConfig | (CloneConfig & { readonly replicas?: undefined })
@@ -63,7 +63,6 @@ interface StartFailure {
   readonly mayStillRun?: true
 }
 
-const cancelledByStop = "cancelled by a stop"
 const tooLate: Obstacle = { cause: "right-ended", detail: "its right to start the service had expired" }
 
 /** The state as known here. `unknown` after a failed stop, or if the checks gave no clear result. */
@@ -75,6 +74,7 @@ export class ServiceRunner {
   readonly pointers: Pointers
   readonly #options: ServiceOptions
   readonly #resources: Resource[] = []
+  readonly #members: VerifiedResource[] = []
   readonly #contexts: DriverContext[] = []
   #activity: Activity = "unknown"
   #epoch = neverStarted
@@ -110,14 +110,18 @@ export class ServiceRunner {
       emit: options.emit,
       times: options.pointerTimes,
     })
+    const hasCompanions = "onlyWith" in service && service.onlyWith !== undefined
     for (const config of service.resources) {
       const context = contextOf(config)
       this.#contexts.push(context)
       // The first resource of the service is the one with replicas (SPEC C16).
-      if (service.replicas === true && this.#replica === undefined) {
-        this.#replica = createKeeper(options, config, context)
-        this.#resources.push(this.#replica.primary)
-      } else this.#resources.push(driverOf(config).create(config, context))
+      const isPrimary = service.replicas === true && this.#replica === undefined
+      const keeper = isPrimary ? createKeeper(options, config, context) : undefined
+      this.#replica ??= keeper
+      const resource = keeper?.primary ?? driverOf(config).create(config, context)
+      this.#resources.push(resource)
+      const isDependent = hasCompanions || !this.#isVisible(resource)
+      this.#members.push(new VerifiedResource(resource, context, { isDependent, isPrimary }))
     }
     if ("proof" in service && service.proof.kind === "gate")
       this.#bypass = new GateBypass(service, options.runtimeDirectory, options.emit)
@@ -125,7 +129,8 @@ export class ServiceRunner {
       ofService: () => this.#bypass?.obstacle(),
       resources: this.#resources,
       isVisible: (resource) => this.#isVisible(resource),
-      hasCompanions: "onlyWith" in service && service.onlyWith !== undefined,
+      hasCompanions,
+      remark: () => this.#members.map(({ remark }) => remark).find(Boolean),
       // A replica is not stopped, and its keeper reports its faults.
       probeFailure: (resource) =>
         resource === this.#replica?.primary ? undefined : this.#monitors.probeFailure(resource),
@@ -136,6 +141,7 @@ export class ServiceRunner {
       resources: this.#resources,
       expected: () => (this.#activity === "stopped" ? "stopped" : "running"),
       epoch: () => this.#epoch,
+      probed: (resource, finding) => this.#members[this.#resources.indexOf(resource)]?.noteProbe(finding),
       bypass: this.#bypass,
       checked: () => this.#prechecks.noteImpairment(this.impairments[0]),
       obstacleOf: (resource) => this.#obstacleOf(resource),
@@ -191,19 +197,17 @@ export class ServiceRunner {
   stop(operation: number, inOrder = false): void {
     this.#cancelStarts()
     this.#enqueue(async () => {
-      if (inOrder) await this.#replica?.demote()
       const outcome = { operation, service: this.name }
       const { emit } = this.#options
-      const reason = await this.#takeDown(this.#resources, () =>
-        emit({ kind: "service-stopped", ...outcome }),
-      )
+      const stopped = (): void => emit({ kind: "service-stopped", ...outcome })
+      const reason = await this.#takeDown(this.#members, { stopped, inOrder })
       if (reason !== undefined) emit({ kind: "service-stop-failed", ...outcome, reason })
     })
   }
 
   /** An operator ran `service cleanup` on this node. The core's next stop may then succeed (SPEC H7.1). */
   confirmStopped(): void {
-    for (const resource of this.#resources) resource.confirmStopped?.()
+    for (const member of this.#members) member.confirmStopped()
     this.#bypass?.forget()
   }
 
@@ -259,10 +263,10 @@ export class ServiceRunner {
     this.#enqueue(async () => {
       let failure: string | undefined
       if (this.#activity !== "stopped" || this.#replica !== undefined)
-        failure = await this.#takeDown(this.#resources)
+        failure = await this.#takeDown(this.#members)
       while (failure !== undefined && triesAgain !== undefined) {
         if (await this.#hasEnded()) failure = undefined
-        else if (await triesAgain(failure)) failure = await this.#takeDown(this.#resources)
+        else if (await triesAgain(failure)) failure = await this.#takeDown(this.#members)
         else break
       }
       this.#monitors.end()
@@ -277,16 +281,20 @@ export class ServiceRunner {
   async #hasEnded(): Promise<boolean> {
     if (this.#options.clone === undefined && this.#options.isInherited !== true) return false
     const findings = await Promise.all(this.#resources.map((each) => this.#monitors.finding(each)))
-    if (findings.some(({ kind }) => kind !== "stopped")) return false
+    if (findings.some(({ kind }) => kind !== "stopped") || this.#hasProcesses()) return false
     removeActivation(this.#options.runtimeDirectory, this.name)
     return true
+  }
+
+  #hasProcesses(): boolean {
+    return this.#members.some(({ hasProcesses }) => hasProcesses)
   }
 
   async #discover(interrupted: boolean): Promise<FoundService> {
     const activation = readActivation(this.#options.runtimeDirectory, this.name)
     this.#epoch = activation?.epoch ?? neverStarted
     if (interrupted || (activation !== undefined && activation.phase !== "running")) {
-      const failure = await this.#takeDown(this.#resources)
+      const failure = await this.#takeDown(this.#members)
       return failure === undefined ? this.#found("stopped") : this.#found("unknown", failure)
     }
     const findings = await Promise.all(
@@ -296,6 +304,8 @@ export class ServiceRunner {
         ),
       ),
     )
+    if (activation === undefined)
+      for (const [index, finding] of findings.entries()) this.#members[index]?.noteProbe(finding)
     // A service without resources runs only if it was started here.
     const hasEvidence = findings.length > 0 || activation !== undefined
     if (hasEvidence && findings.every((finding) => finding.kind === "running")) {
@@ -306,6 +316,7 @@ export class ServiceRunner {
       return { ...this.#found("running"), epoch: activation?.epoch }
     }
     if (findings.every((finding) => finding.kind === "stopped")) {
+      if (this.#hasProcesses()) return this.#found("unknown", "processes of its start are still running")
       const obstacle = await (activation === undefined ? this.#standingObstacle() : this.#nextObstacle())
       await this.#markStopped()
       return { ...this.#found("stopped"), obstacle }
@@ -342,31 +353,26 @@ export class ServiceRunner {
     this.#prechecks.end()
     const first = from === undefined ? 0 : this.#resources.findIndex(({ config }) => config.name === from)
     if (from !== undefined) {
-      const unstopped = await this.#stopEach(this.#resources.slice(first))
-      if (unstopped.length > 0) return await this.#failedStart(unstopped.join("; "), this.#resources)
+      const unstopped = await stopAll(this.#sequence(this.#members.slice(first)), this.#epoch)
+      if (unstopped.length > 0) return await this.#failedStart(unstopped.join("; "), this.#members)
     }
-    const until = (): AdjustedInstant => rightUntil(this.#options.runtimeDirectory, this.name, right)
-    for (const [index, resource] of this.#resources.entries()) {
-      if (index < first) continue
-      if (index > first) await isRenewed(until, () => signal.aborted)
-      try {
-        if (signal.aborted) throw new Error(cancelledByStop)
-        await resource.start(right, signal)
-      } catch (cause) {
-        const reason = `start of ${resource.config.name}: ${reasonOf(cause)}`
-        // The lease may have been renewed since the start was refused.
-        const isLate = cause instanceof NotBegun || monotonicNow() >= until()
-        const obstacle = isLate ? tooLate : await this.#obstacleOf(resource)
-        return { ...(await this.#failedStart(reason, this.#resources.slice(0, index + 1))), obstacle }
-      }
+    const failed = await startFrom(this.#sequence(this.#members), first, right, signal)
+    if (failed !== undefined) {
+      const { resource, cause, begun } = failed
+      const reason = `start of ${resource.config.name}: ${reasonOf(cause)}`
+      const until = rightUntil(this.#options.runtimeDirectory, this.name, right)
+      // The lease may have been renewed since the start was refused.
+      const isLate = cause instanceof NotBegun || monotonicNow() >= until
+      const obstacle = isLate ? tooLate : await this.#obstacleOf(resource)
+      return { ...(await this.#failedStart(reason, begun)), obstacle }
     }
     this.#activity = "running"
     this.#recordPhase("running")
-    this.#monitors.begin()
+    this.#monitors.begin("soon")
     return undefined
   }
 
-  async #failedStart(reason: string, started: readonly Resource[]): Promise<StartFailure> {
+  async #failedStart(reason: string, started: readonly VerifiedResource[]): Promise<StartFailure> {
     const left = await this.#takeDown(started)
     return left === undefined ? { reason } : { reason: `not-stopped: ${reason}; ${left}`, mayStillRun: true }
   }
@@ -404,16 +410,16 @@ export class ServiceRunner {
    * Stops the service, of which at most these resources are running. Returns the failures, if any. Otherwise
    * it calls `stopped` before the precheck, for which the next owner need not wait.
    */
-  async #takeDown(resources: readonly Resource[], stopped?: () => void): Promise<string | undefined> {
+  async #takeDown(
+    members: readonly VerifiedResource[],
+    { stopped, inOrder }: { readonly stopped?: () => void; readonly inOrder?: boolean } = {},
+  ): Promise<string | undefined> {
     this.pointers.end()
     this.#monitors.end()
     this.#activity = "stopping"
     this.#recordPhase("stopping")
-    const failures = await this.#stopEach(resources)
-    // Operations that survived the stops above may have started something again. They are killed now and
-    // reported as failures, so the core stops the service once more.
-    for (const { action, resource } of await this.#leftBehind())
-      failures.push(`a ${action} of ${resource} did not finish in time`)
+    const failures = await stopAll(this.#sequence(members), this.#epoch, inOrder)
+    if (failures.length === 0) failures.push(...(await endOperations(this.#sequence(this.#members))))
     if (failures.length === 0) {
       await this.#markStopped(stopped)
       return undefined
@@ -422,26 +428,9 @@ export class ServiceRunner {
     return failures.join("; ")
   }
 
-  /** Stops resources in reverse order and continues after a failure. Returns the failures. */
-  async #stopEach(resources: readonly Resource[]): Promise<string[]> {
-    const failures: string[] = []
-    for (const resource of this.#inOrderOfStop(resources)) {
-      const stopped = failureOf(resource.stop(this.#epoch))
-      const failure = await (this.#replica?.whileStopping(this.#epoch, stopped) ?? stopped)
-      if (failure !== undefined) failures.push(`stop of ${resource.config.name}: ${failure}`)
-    }
-    return failures
-  }
-
-  /** The primary stops before its virtual IPs are removed, so its clients notice immediately (SPEC RS14). */
-  #inOrderOfStop(resources: readonly Resource[]): readonly Resource[] {
-    if (this.#replica?.isDisk === true) return resources.toReversed()
-    const primary = resources.filter((each) => each === this.#replica?.primary)
-    return [...primary, ...resources.filter((each) => !primary.includes(each)).reverse()]
-  }
-
-  #leftBehind(): Promise<readonly Leftover[]> {
-    return endLeftoversOf(this.name, operationsDirectory(this.#options.runtimeDirectory))
+  #sequence(members: readonly VerifiedResource[]): Sequence {
+    const { service, runtimeDirectory } = this.#options
+    return { service, runtimeDirectory, members, replica: this.#replica }
   }
 
   /**
@@ -453,10 +442,11 @@ export class ServiceRunner {
   }
 
   async #markStopped(stopped?: () => void): Promise<void> {
+    const firstCheck = this.#activity === "stopping" ? "soon" : "regular"
     this.#activity = "stopped"
     removeActivation(this.#options.runtimeDirectory, this.name)
     this.#replica?.beReplica()
-    this.#monitors.begin()
+    this.#monitors.begin(firstCheck)
     stopped?.()
     await this.#precheck()
   }

@@ -175,6 +175,7 @@ describe("a line of /proc/<pid>/stat", () => {
       name: "a) b (c",
       parent: 1,
       group: 12,
+      session: 12,
       startTime: "4711",
       alive: true,
     })

@@ -16,7 +16,7 @@ function clonesOf() {
   const resource = (name: string) => ({
     ...{ kind: "command", name, monitor_interval_ms: 100 },
     start: shell(`echo start ${name} >> notes; touch ${name}`),
-    stop: shell(`echo stop ${name} >> notes; rm -f ${name}`),
+    stop: shell(`echo stop ${name} >> notes; test ! -e stuck && rm -f ${name}`),
     monitor: shell(`test -e ${name} || exit 7`),
   })
   const config = clusterConfig({
@@ -26,7 +26,8 @@ function clonesOf() {
   if (node === undefined) throw new Error("the cluster has nodes")
   const reported: string[] = []
   const emit = (event: ControlEvent) => {
-    if (event.kind === "clone-told") reported.push(event.runs ? "runs" : event.reason)
+    if (event.kind === "clone-told")
+      reported.push(event.runs ? "runs" : `${event.stop === "failed" ? "failed: " : ""}${event.reason}`)
   }
   const options = {
     config,
@@ -60,6 +61,20 @@ test("[S29] runs when the core wants it, and restarts what failed immediately", 
   await eventually(() => notes().length === 6)
   expect(told.at(-1)).toBe("in standby")
   expect(notes().slice(4)).toEqual(["stop two", "stop one"])
+})
+
+test("[S29] [S34] a clone whose stop fails says so, and keeps its earlier resources", async () => {
+  const { directory, clones, told, notes } = clonesOf()
+  clones.start([])
+  clones.keep(proxy, "run")
+  await eventually(() => told.at(-1) === "runs")
+  writeFileSync(join(directory, "stuck"), "")
+  clones.keep(proxy, "stop")
+  await eventually(() => told.at(-1) === "failed: stop of two: exit status 1")
+  expect(notes()).not.toContain("stop one")
+  rmSync(join(directory, "stuck"))
+  await eventually(() => told.at(-1) === "in standby", 20_000)
+  expect(notes().at(-1)).toBe("stop one")
 })
 
 test("[S29] in maintenance, a clone that fails is left alone", async () => {

@@ -23,7 +23,11 @@ async function running(limits: Partial<CommandResource> = {}) {
   const { runner, events, outcome, directory, printed } = serviceOf((into) => [
     shellResource(
       "one",
-      { start: "exit 0", monitor: `echo x >> ${into}/runs; exit $(cat ${into}/status)` },
+      {
+        start: "exit 0",
+        stop: `echo 7 > ${into}/status`,
+        monitor: `echo x >> ${into}/runs; exit $(cat ${into}/status)`,
+      },
       { monitorInterval: millis(20), ...limits },
     ),
   ])

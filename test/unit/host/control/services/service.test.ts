@@ -64,8 +64,9 @@ describe("a service", () => {
     const { runner, outcome, events, notes, printed } = serviceOf((directory) => {
       mkdirSync(join(directory, "output"))
       symlinkSync("/dev/full", join(directory, "output", `${ledger}~one.out`))
-      const monitor = `${talk}; echo checked >> ${directory}/notes`
-      return [shellResource("one", { start: talk, stop: talk, monitor }, { monitorInterval: millis(20) })]
+      const monitor = `${talk}; echo checked >> ${directory}/notes; test ! -e ${directory}/off || exit 7`
+      const stop = `${talk}; touch ${directory}/off`
+      return [shellResource("one", { start: talk, stop, monitor }, { monitorInterval: millis(20) })]
     })
     runner.start(1, "1", inMilliseconds(5_000))
     expect(await outcome(1)).toMatchObject({ kind: "service-started" })
@@ -77,7 +78,7 @@ describe("a service", () => {
   })
 
   it("[H7] takes an operator's word only for a failed stop without monitor, and until the next start", async () => {
-    const broken = shellResource("one", { start: "exit 0", stop: "exit 5" })
+    const broken = shellResource("one", { start: "exit 0", stop: "exit 5", monitor: "exit 0" })
     const { runner, outcome, note } = serviceOf(() => [{ ...broken, monitor: undefined }])
     const failed = { kind: "service-stop-failed", reason: "stop of one: exit status 5" }
     for (const first of [1, 4]) {
@@ -127,7 +128,7 @@ describe("a service", () => {
     expect(note()).toEqual({ epoch: "1.1.1", phase: "running" })
   })
 
-  it("[S10] stops everything if a resource that failed cannot be stopped", async () => {
+  it("[S10] [S34] keeps the earlier resources if one that failed cannot be stopped", async () => {
     const { runner, outcome, notes } = serviceOf((directory) => [
       shellResource("one", { start: "exit 0", stop: noting(directory, "stop one") }),
       shellResource("two", { start: "exit 0", stop: "exit 3" }),
@@ -137,7 +138,7 @@ describe("a service", () => {
     runner.start(2, "1", inMilliseconds(5_000), "two")
     const reason = "not-stopped: stop of two: exit status 3; stop of two: exit status 3"
     expect(await outcome(2)).toMatchObject({ kind: "service-start-failed", reason })
-    expect(notes()).toEqual(["stop one"])
+    expect(notes()).toEqual([])
   })
 
   it("gives its programs their identity and rights in variables", async () => {
@@ -313,7 +314,7 @@ describe("a service", () => {
     })
     expect(await outcome(2)).toMatchObject({ kind: "service-start-failed", reason: "cancelled by a stop" })
     expect(await outcome(3)).toMatchObject({ kind: "service-stopped" })
-    expect(notes()).toEqual(["stop one", "stop one"])
+    expect(notes()).toEqual(["stop one"])
     expect(elapsed(began, monotonicNow())).toBeLessThan(4_000)
   })
 
@@ -348,13 +349,13 @@ describe("a service", () => {
   })
 
   it("is reported as failed if its monitor hangs", async () => {
-    const { runner, outcome, events } = serviceOf(() => [
+    const { runner, outcome, events } = serviceOf((into) => [
       shellResource(
         "one",
-        { start: "exit 0", monitor: "sleep 77.7" },
+        { start: "exit 0", monitor: `mkdir ${into}/checked || sleep 77.7` },
         {
           monitorInterval: millis(10),
-          monitorTimeout: millis(50),
+          monitorTimeout: millis(500),
         },
       ),
     ])
@@ -440,7 +441,7 @@ describe("what a new control process finds", () => {
     "%s when the last one was killed: finishes by stopping",
     async (phase) => {
       const { runner, notes, directory } = serviceOf((into) => [
-        shellResource("one", { start: "exit 0", stop: noting(into, "stop one"), monitor: "exit 0" }),
+        shellResource("one", { start: "exit 0", stop: noting(into, "stop one"), monitor: "exit 7" }),
       ])
       writeActivation(directory, ledger, { epoch: "4", phase })
       expect(await runner.discover(false)).toMatchObject({ state: "stopped" })

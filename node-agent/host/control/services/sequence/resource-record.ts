@@ -1,0 +1,34 @@
+/** `<runtime dir>/<service>~<resource>.record`: what the next control process must know to stop a resource. */
+import { readFileSync } from "node:fs"
+import { removeQuietly, replaceFileNow } from "../../../files/replace.ts"
+import { bootId } from "../../../programs/operation.ts"
+import type { StartedProcesses } from "../../../programs/started-processes.ts"
+
+export interface ResourceRecord {
+  /** `started` from the beginning of a start until a stop is verified. `undefined` if neither is known. */
+  readonly phase?: "started" | "stopped" | undefined
+  /** What the monitor reports while the resource is stopped (SPEC S35.2). */
+  readonly baseline?: "stopped" | "failed" | "running" | undefined
+  readonly processes?: StartedProcesses | undefined
+  /** Processes that were left running after a stop. */
+  readonly survivors?: StartedProcesses["main"] | undefined
+}
+
+export function readRecord(path: string): ResourceRecord {
+  try {
+    const { boot, ...record } = JSON.parse(readFileSync(path, "utf8"))
+    return boot === bootId() ? record : {}
+  } catch {
+    // Without a record, the resource is stopped once more.
+    return {}
+  }
+}
+
+export function writeRecord(path: string, record: ResourceRecord): void {
+  try {
+    replaceFileNow(path, JSON.stringify({ boot: bootId(), ...record }), { mode: 0o600, survives: "nothing" })
+  } catch {
+    // A full disk must not prevent a stop, and no record is safer than a stale one.
+    removeQuietly(path)
+  }
+}
