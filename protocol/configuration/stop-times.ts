@@ -1,4 +1,4 @@
-/** How long services may take to stop, according to their `stop_timeout_ms` (SPEC R13). */
+/** Which stops wait for which (SPEC S38), and how long they may take by `stop_timeout_ms` (SPEC R13). */
 import { type Millis, millis, type ServiceName } from "../units.ts"
 import type { ServiceConfig } from "./cluster.ts"
 
@@ -29,4 +29,27 @@ export function stopTimeOf(services: readonly Stopped[]): Millis {
 /** Each timeout counts twice: a start that is under way is undone first, and a primary is demoted first. */
 function ownStopTime({ resources }: Stopped): number {
   return 2 * resources.reduce((sum, { stopTimeout }) => sum + stopTimeout, 0)
+}
+
+type Services = readonly ServiceConfig[]
+
+/** A cache, because each step of the core asks for each service. */
+const knownNeeds = new WeakMap<Services, Map<ServiceName, readonly ServiceName[]>>()
+
+/** The services and clones that this one names in both `only_with` and `after`, and what those need. */
+export function needsOf(services: Services, name: ServiceName): readonly ServiceName[] {
+  const known = knownNeeds.get(services) ?? new Map<ServiceName, readonly ServiceName[]>()
+  const cached = known.get(name)
+  if (cached !== undefined) return cached
+  knownNeeds.set(services, known.set(name, []))
+  const { after = [], onlyWith = [] } = services.find((each) => each.name === name) ?? {}
+  const direct = onlyWith.filter((each) => after.includes(each))
+  const needs = [...new Set(direct.flatMap((each) => [each, ...needsOf(services, each)]))]
+  known.set(name, needs)
+  return needs
+}
+
+/** The services that must have stopped on a node before this service or clone is stopped there. */
+export function dependentsOf(services: Services, name: ServiceName): readonly ServiceName[] {
+  return services.map((each) => each.name).filter((each) => needsOf(services, each).includes(name))
 }

@@ -192,6 +192,15 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
     means: "The service would do damage as configured, so no node starts it.",
     advice: `\`quorumbeat config check ${defaultPaths.config}\` shows the cause; correct the file and apply it.`,
   },
+  "probe-failed": {
+    means:
+      "The monitor cannot tell whether the service runs on a node, so it is stopped there as a precaution.",
+    advice: "Read the agent's log on that node, and repair the monitor.",
+  },
+  "left-alone": {
+    means: "The service was started or has stopped during maintenance, and the agent has not interfered.",
+    advice: "Before you end maintenance, make sure that it runs only on its owner.",
+  },
   "found-active": {
     means:
       "The service was found running on a node whose agent had not started it, and is being stopped there.",

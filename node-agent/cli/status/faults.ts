@@ -12,6 +12,7 @@ import { defaultPaths } from "../paths.ts"
 import { linkFaults } from "./links.ts"
 import { profileFaults } from "./profile.ts"
 import { checkProblems } from "./services/checks.ts"
+import { findingProblems } from "./services/findings.ts"
 import { pointerProblems } from "./services/pointers.ts"
 import { stalledWrites } from "./site-loss.ts"
 import type { Problem } from "./verdict.ts"
@@ -22,15 +23,15 @@ export function faultsIn(answer: StatusAnswer): readonly Problem[] {
   const { status, host, unaccepted_key: keyFile, failed_stops = [] } = answer
   const { services, configuration, clock_problems = [], file_problems = [] } = status
   return [
+    ...services.flatMap(findingProblems),
     ...(configuration.agreed ? [] : [problem("the nodes' configurations differ", sameFile)]),
     ...unacceptedFiles(status),
     ...openChanges(status),
-    ...failed_stops.map(({ service, reason }) =>
-      problem(
-        `service ${service} was changed or removed, but may still be running on this node: ${reason}`,
-        "Stop it by hand. If its old stop action still fails, restart this agent.",
-      ),
-    ),
+    ...failed_stops.map(({ service, reason }) => ({
+      critical: true as const,
+      text: `service ${service} was changed or removed, but may still be running on this node: ${reason}`,
+      fix: "Stop it by hand. If its old stop action still fails, restart this agent.",
+    })),
     ...(keyFile === undefined
       ? []
       : [problem("this node's key rotation is unfinished", `quorumbeat key rotate-node ${keyFile}`)]),

@@ -176,6 +176,8 @@ function whyNotRunning(service: Service): string | undefined {
   const why = reason === undefined ? "" : `: ${shownReason(service)}`
   if (down) return `service ${name} is down${why}`
   if (state === "blocked" || state === "failed") return `service ${name} is ${state}${why}`
+  // An operator may have stopped it on purpose. The faults say what was found.
+  if (state === "unknown" && service.maintenance) return undefined
   if (expected !== true || state === "running") return undefined
   return `service ${name} is ${state}${owner === undefined || state === "stopped" ? "" : ` on ${owner}`}${why}`
 }

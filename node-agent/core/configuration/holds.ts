@@ -6,7 +6,7 @@
  * service then restarts as after any other stop.
  */
 import { isSameService } from "../../../protocol/configuration/change/change.ts"
-import { stopTimeOf } from "../../../protocol/configuration/stop-times.ts"
+import { dependentsOf, stopTimeOf } from "../../../protocol/configuration/stop-times.ts"
 import { type Millis, millis, type NodeId, type ServiceName } from "../../../protocol/units.ts"
 import { completesChanges } from "../../../protocol/version.ts"
 import type { View } from "../quorum/state.ts"
@@ -52,11 +52,14 @@ export function refusalOfHold(node: ChangeState, view: View, name: ServiceName):
       `the witness does not answer, and service ${name} would stay stopped until it has registered the change`,
     )
   if (isOver(node, name)) return undefined
-  if (isInMaintenance(node.ordered, name))
-    return refused("in-maintenance", `service ${name} has to stop for the change, and is in maintenance`)
-  const stuck = node.config.nodes.find(({ id }) => view.phases.get(id)?.get(name)?.phase === "failed")
-  if (stuck !== undefined)
-    return refused("stop-failed", `${stuck.name} cannot stop service ${name}: see quorumbeat status`)
+  for (const each of [name, ...dependentsOf(node.config.services, name)]) {
+    if (isOver(node, each)) continue
+    if (isInMaintenance(node.ordered, each))
+      return refused("in-maintenance", `service ${each} has to stop for the change, and is in maintenance`)
+    const stuck = node.config.nodes.find(({ id }) => view.phases.get(id)?.get(each)?.phase === "failed")
+    if (stuck !== undefined)
+      return refused("stop-failed", `${stuck.name} cannot stop service ${each}: see quorumbeat status`)
+  }
   if (isOver(stoppedOn(node, view.members), name)) return undefined
   return refused(
     "not-proved",
@@ -69,7 +72,8 @@ const stopMargin = 60_000
 
 /** The longest time that the services take to stop. */
 export function stopTimeout({ config }: ChangeState, names: readonly ServiceName[]): Millis {
-  return millis(stopTimeOf(config.services.filter(({ name }) => names.includes(name))) + stopMargin)
+  const all = names.flatMap((name) => [name, ...dependentsOf(config.services, name)])
+  return millis(stopTimeOf(config.services.filter(({ name }) => all.includes(name))) + stopMargin)
 }
 
 /** Releases this node's holds after it has abandoned its change. */

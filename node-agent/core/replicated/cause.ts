@@ -6,10 +6,16 @@
  */
 import { type ExpectedObstacle, type Inability, inabilities, type Obstacle } from "../step/obstacle.ts"
 
-/** `found-active`: the member stops a service that it never started. */
-export type Cause = Inability | "found-active"
+/**
+ * - `found-active`: the member stops a service that it never started.
+ * - `probe-failed`: it stops the service as a precaution, and has seen nothing of it running.
+ * - `left-alone`: in maintenance, its monitors contradict the phase that it reports.
+ */
+const findings = ["found-active", "probe-failed", "left-alone"] as const
 
-const causes: readonly Cause[] = [...inabilities, "found-active"]
+export type Cause = Inability | (typeof findings)[number]
+
+const causes: readonly Cause[] = [...inabilities, ...findings]
 
 /** No sentence may change, because members of version 0.1.0 compare them. */
 const sentences = new Map<Cause, string>([
@@ -25,7 +31,7 @@ export function sentenceOf(cause: Cause): string {
 }
 
 export function isInability(cause: Cause | undefined): cause is Inability {
-  return cause !== undefined && cause !== "found-active"
+  return cause !== undefined && !findings.some((each) => each === cause)
 }
 
 /** The cause that a member reported, by code or else by sentence. Undefined if placement is unaffected. */

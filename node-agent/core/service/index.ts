@@ -20,6 +20,7 @@ import {
   onControlConnected,
   onControlLost,
   onLeaseFilesChanged,
+  onServiceAsExpected,
   onServiceDied,
   onServiceFailed,
   onServiceFound,
@@ -90,6 +91,8 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
       return onServiceDied(step, event)
     case "service-found":
       return onServiceFound(step, event.service)
+    case "service-as-expected":
+      return onServiceAsExpected(step, event.service)
     case "service-looked-at":
       return onObstacleChecked(step, event.service, event.obstacle)
     case "service-prechecked":

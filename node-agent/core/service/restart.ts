@@ -13,7 +13,7 @@ import { order, ringVersion } from "../ring/token.ts"
 import type { NodeEvent } from "../step/events.ts"
 import { report } from "../step/notices.ts"
 import { log, withEntry } from "../step/step.ts"
-import { takeOperation } from "./activations.ts"
+import { isNeeded, takeOperation } from "./activations.ts"
 import { mayRestartAtOnce } from "./coordinator/failures.ts"
 import { placementOf } from "./coordinator/placement.ts"
 import type { Activation, ServiceState, ServiceStep } from "./state.ts"
@@ -26,12 +26,13 @@ export function restartFrom(step: ServiceStep, activation: Activation, died: Die
   const { node } = step
   const { service, right } = activation
   if (activation.phase !== "running" || right === undefined || died.obstacle !== undefined) return false
+  if (isNeeded(node, service)) return false
   const count = countIfRestarted(step, activation, died)
   if (count === undefined) return false
   const { epoch } = activation
   const operation = takeOperation(node)
   report(step, "service-failed", service, died.reason)
-  const known = { ...knownOf(activation), failuresHere: count }
+  const known = { ...knownOf(activation), failuresHere: count, cause: undefined }
   enter(node, activation, "restart", { ...known, epoch, phase: "starting", operation })
   const { resource: from } = died
   step.effects.push({ kind: "start-service", operation, service, epoch, deadline: right.deadline, from })

@@ -50,5 +50,6 @@ export function unknownActivation(service: ServiceName): Activation {
     cause: undefined,
     failure: undefined,
     failedStops: 0,
+    probation: undefined,
   }
 }

@@ -101,6 +101,7 @@ export function setActivation(node: ServiceState, activation: Activation): void 
 
 /** The fields that an activation has in every phase, which carry over into the next one. */
 export function knownOf(activation: Activation): Known {
-  const { service, epoch, right, ended, reason, cause, failure, failuresHere, failedStops } = activation
-  return { service, epoch, right, ended, reason, cause, failure, failuresHere, failedStops }
+  const { service, epoch, right, ended, reason, cause, failure, failuresHere, failedStops, probation } =
+    activation
+  return { service, epoch, right, ended, reason, cause, failure, failuresHere, failedStops, probation }
 }

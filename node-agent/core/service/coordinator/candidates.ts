@@ -6,6 +6,7 @@
 
 import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../../protocol/configuration/profiles.ts"
+import { dependentsOf } from "../../../../protocol/configuration/stop-times.ts"
 import { elapsed, type Instant, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
 import type { ReportedPhase, View } from "../../quorum/state.ts"
 import { failuresOn } from "../../replicated/apply.ts"
@@ -178,9 +179,17 @@ export function failbackOf(
   const { service, record } = candidacy
   const { failbackAfter: wait, nodes, name } = service
   if (wait === undefined || record.preferred === owner || record.mode !== "automatic") return undefined
-  const earlier = nodes.slice(0, Math.max(0, nodes.indexOf(owner)))
+  const earlier = nodes
+    .slice(0, Math.max(0, nodes.indexOf(owner)))
+    .filter((each) => allowsDependents(node.config, name, each))
   const to = earlier.find((each) => isFit(node, candidacy, each) && failuresOn(record, each) === 0)
   return to === undefined ? undefined : { to, wait, what: `failback:${name}:${to}` }
+}
+
+/** Dependents stop when the service leaves (SPEC S38), so a failback must not leave them without a node. */
+function allowsDependents({ services }: ClusterConfig, service: ServiceName, member: NodeId): boolean {
+  const dependents = dependentsOf(services, service)
+  return services.every(({ name, nodes }) => !dependents.includes(name) || nodes.includes(member))
 }
 
 /** The failure count at which a node is avoided, as long as another node is eligible. */

@@ -7,46 +7,36 @@
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindIn } from "../../../../protocol/configuration/kind.ts"
-import {
-  after,
-  type Instant,
-  instant,
-  type Millis,
-  millis,
-  type NodeId,
-  type ServiceName,
-} from "../../../../protocol/units.ts"
+import { after, type Instant, instant, type Millis, millis, type NodeId } from "../../../../protocol/units.ts"
 import { isBeingReplaced } from "../../configuration/change.ts"
-import { isHeld, stopsForChange } from "../../configuration/holds.ts"
+import { isHeld } from "../../configuration/holds.ts"
 import type { View } from "../../quorum/state.ts"
 import { ticketStatusOf } from "../../replicated/activation-epoch.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
-import { isInability } from "../../replicated/cause.ts"
 import { isConfirmedOff } from "../../replicated/confirmations.ts"
-import type { Assignment } from "../../replicated/state.ts"
 import { fencedAfter } from "../../step/service-terms.ts"
 import { nameOf } from "../../step/step.ts"
 import { isDataLost, moveOf, siteOf } from "../../ticket/in-sync-sites.ts"
 import { isTermsOpen, oldTermsOf } from "../../ticket/open-terms.ts"
-import type { TicketState } from "../../ticket/state.ts"
 import { holdsTicket, isForeignTicket, needsTicket } from "../../ticket/votes.ts"
 import { unheardSites } from "../../ticket/words.ts"
 import { hasChecks } from "../checks/results.ts"
-import { awaitsChecks, mustLeaveForChecks, settlingChecks } from "../checks/settling.ts"
-import { awaitedCompanion, missingOn } from "../clones.ts"
+import { awaitsChecks, settlingChecks } from "../checks/settling.ts"
+import { awaitedCompanion } from "../clones.ts"
 import { outrankingSite } from "../dual-active.ts"
 import { dataElsewhere } from "../replicas/accept-loss.ts"
 import { awaitedPositions } from "../replicas/candidates.ts"
 import { whyLeftToSilentSite } from "../replicas/handover.ts"
 import { preparationOf } from "../replicas/preparation.ts"
-import { currentAssignment, isOvertaken } from "../replicas/sets.ts"
+import { currentAssignment } from "../replicas/sets.ts"
 import { hasLasted, type Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
-import { type Candidacy, failbackOf, isAble, isFit, noNodeAble, targetOf } from "./candidates.ts"
+import { type Candidacy, failbackOf, noNodeAble, targetOf } from "./candidates.ts"
 import { isOperatorNeeded } from "./fencing.ts"
 import type { Reason, RevokeReason } from "./reasons.ts"
-import { prerequisitesOf, startsAfter } from "./sequence.ts"
-import { condemned, stuckOn } from "./unstoppable.ts"
+import { isUrgent, leavingPrerequisite, reasonToStop, type Situation, stopsAfter } from "./revocation.ts"
+import { startsAfter } from "./sequence.ts"
+import { condemned, strayOn, stuckOn } from "./unstoppable.ts"
 
 export type Placement =
   | { readonly kind: "assign"; readonly node: NodeId }
@@ -78,7 +68,7 @@ export function placementOf(
   if ("code" in situation) return hold(situation)
   const { record, view } = situation
   const assignment = currentAssignment(record, view)
-  if (assignment === undefined) return takeover(node, situation, assignWhenFenced)
+  if (assignment === undefined) return takeover(node, situation, assignInOrder)
   const { owner } = assignment
   if (assignment.revoked)
     return stuck(node, situation) ?? hold({ code: "stopping", node: nameOf(node, owner) })
@@ -86,6 +76,8 @@ export function placementOf(
   if (reason === undefined && isInMaintenance(node.ordered, service.name))
     return hold({ code: "maintenance" })
   if (reason === undefined) {
+    const stray = situation.condemned && strayOn(node, view, service)
+    if (stray !== undefined && stray === situation.condemned) return { kind: "turn-off", node: stray }
     const waits = owner === stuckOn(view, service) ? stuck(node, situation) : undefined
     return waits ?? hold(undefined)
   }
@@ -131,100 +123,6 @@ export function pendingMoves(node: ServiceState, now: Instant): readonly Lasting
     const failback = record.assignment && failbackOf(node, candidacy, record.assignment.owner)
     return [...(failback === undefined ? [] : [failback]), ...settlingChecks(node, candidacy)]
   })
-}
-
-/**
- * These reasons stop several services together, in reverse start order (SPEC S28). For any other reason a
- * service stops immediately.
- */
-const shared: readonly RevokeReason[] = [
-  "ticket-moves",
-  "owner-departs",
-  "stop-ordered",
-  "configuration-changes",
-  "owner-standby",
-]
-
-/** Whether a primary has to stop immediately, without any preparation (SPEC RS14). */
-function isUrgent(reason: RevokeReason): boolean {
-  return !switchovers.includes(reason)
-}
-
-const switchovers: readonly RevokeReason[] = [
-  "move-ordered",
-  "owner-fails-check",
-  "ticket-moves",
-  "owner-standby",
-  "owner-departs",
-]
-
-/** A service that stops before this one, because it started after it; undefined if there is none. */
-function stopsAfter(node: ServiceState, situation: Situation, reason: RevokeReason): ServiceName | undefined {
-  if (!shared.includes(reason)) return undefined
-  const { view, service: awaited } = situation
-  const first = node.config.services.find((service) => {
-    if (!prerequisitesOf(service).includes(awaited.name)) return false
-    const record = node.ordered.services.find((each) => each.service === service.name)
-    const ticket = node.tickets.get(service.ticket)
-    const assignment = record === undefined ? undefined : currentAssignment(record, view)
-    if (record === undefined || ticket === undefined || assignment === undefined) return false
-    // A service that cannot be stopped does not block other stops.
-    if (view.phases.get(assignment.owner)?.get(service.name)?.phase === "failed") return false
-    if (assignment.revoked) return true
-    const why = reasonToStop(node, { ...situation, service, record, ticket }, assignment)
-    return why !== undefined && shared.includes(why)
-  })
-  return first?.name
-}
-
-function reasonToStop(
-  node: ServiceState,
-  situation: Situation,
-  assignment: Assignment,
-): RevokeReason | undefined {
-  const ended = reasonEnded(node, situation, assignment)
-  const isMaintained = isInMaintenance(node.ordered, situation.service.name)
-  return ended ?? (isMaintained ? undefined : reasonToRevoke(node, situation, assignment))
-}
-
-/** These reasons end an assignment in maintenance as well (SPEC S17). */
-function reasonEnded(
-  node: ServiceState,
-  { service, ticket, view }: Situation,
-  { owner, epoch }: Assignment,
-): RevokeReason | undefined {
-  if (needsTicket(node, ticket.ticket) && ticketStatusOf(epoch) !== ticket.epoch) return "mandate-changed"
-  if (outrankingSite(node, service.name, ticketStatusOf(epoch)) !== undefined) return "active-at-another-site"
-  if (isOvertaken(node, service, owner)) return "owner-lacks-writes"
-  if (moveOf(node, ticket.ticket) !== undefined) return "ticket-moves"
-  return view.departing.includes(owner) ? "owner-departs" : undefined
-}
-
-function reasonToRevoke(
-  node: ServiceState,
-  situation: Situation,
-  { owner }: Assignment,
-): RevokeReason | undefined {
-  const { service, record, view, now } = situation
-  if (record.wanted === "stopped") return "stop-ordered"
-  if (stopsForChange(node, service.name)) return "configuration-changes"
-  if (node.ordered.standby?.includes(owner)) return "owner-standby"
-  if (owner === situation.condemned && owner !== stuckOn(view, service)) return "owner-is-turned-off"
-  const reported = view.phases.get(owner)?.get(service.name)
-  if (reported?.phase === "stopped" && isInability(reported.cause)) return "owner-cannot-start"
-  const isIncomplete = missingOn(service, view, owner) !== undefined
-  const isBetter = (member: NodeId) => member !== owner && isAble(node, situation, member)
-  if (isIncomplete && service.nodes.some(isBetter)) return "owner-lacks-companion"
-  if (mustLeaveForChecks(node, situation)) return "owner-fails-check"
-  const { preferred } = record
-  const better = preferred !== undefined && preferred !== owner && isFit(node, situation, preferred)
-  if (better) return "move-ordered"
-  const failback = failbackOf(node, situation, owner)
-  return failback !== undefined && hasLasted(node, failback, now) ? "failback" : undefined
-}
-
-interface Situation extends Candidacy {
-  readonly ticket: TicketState
 }
 
 function takeover(node: ServiceState, situation: Situation, assign: typeof assignWhenFenced): Placement {
@@ -292,6 +190,13 @@ function stopFailed(node: ServiceState, { name, resources }: ServiceConfig, memb
 
 function isStopped(view: View, service: ServiceConfig, member: NodeId): boolean {
   return view.phases.get(member)?.get(service.name)?.phase === "stopped"
+}
+
+/** Absent owners are fenced while the start waits (SPEC S28.2). */
+function assignInOrder(node: ServiceState, situation: Situation, target: NodeId): Placement {
+  const placement = assignWhenFenced(node, situation, target)
+  const leaving = placement.kind === "blocked" ? undefined : leavingPrerequisite(node, situation)
+  return leaving === undefined ? placement : hold({ code: "starts-after", service: leaving })
 }
 
 /** Assigns the service if every absent node that may own it is fenced (SPEC S2). */

@@ -1,7 +1,5 @@
 /**
- * The order in which services of a site start (SPEC S28). `placement.ts` has the order in which they stop.
- *
- * The order is a convenience, not a safety rule: when a right expires, the service stops regardless.
+ * The order in which services of a site start (SPEC S28). `revocation.ts` has the order of their stops.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { Instant, ServiceName } from "../../../../protocol/units.ts"

@@ -6,6 +6,7 @@
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { dependentsOf, needsOf } from "../../../../protocol/configuration/stop-times.ts"
 import { millis, type NodeId } from "../../../../protocol/units.ts"
 import { giveRoleTo, uplinkOf } from "../../quorum/posts.ts"
 import { layoutsOf, siteStanding } from "../../quorum/rights.ts"
@@ -13,6 +14,7 @@ import type { View } from "../../quorum/state.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { obstacleIn } from "../../replicated/cause.ts"
 import { unpassedOn } from "../checks/results.ts"
+import { isActive, isStrayActive } from "../dual-active.ts"
 import { hasLasted, type Lasting } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { fenceNodes, hasDevice } from "./fencing.ts"
@@ -33,16 +35,40 @@ export function stuckOn(view: View, { name, nodes }: ServiceConfig): NodeId | un
   })
 }
 
-/** The member to fence, so that a service that it cannot stop can run elsewhere. */
+/** A member with a second copy beside the owner's, which does not stop or keeps coming back (SPEC S39). */
+export function strayOn(node: ServiceState, view: View, service: ServiceConfig): NodeId | undefined {
+  const stray = view.members.find((member) => {
+    const reported = view.phases.get(member)?.get(service.name)
+    if (reported === undefined || (reported.failedStops ?? 0) < failedStopsMax) return false
+    return reported.phase === "stopped" ? isStrayActive(node, service) : isActive(node, reported, service)
+  })
+  if (stray === undefined || isInMaintenance(node.ordered, service.name)) return undefined
+  return isRunning(view, service) ? stray : undefined
+}
+
+function isRunning({ members, phases }: View, { name }: ServiceConfig): boolean {
+  return members.some((member) => phases.get(member)?.get(name)?.phase === "running")
+}
+
+/** The member to fence, so that a service that it cannot stop runs elsewhere, and only there. */
 export function condemned(node: ServiceState): NodeId | undefined {
   const { view, config } = node
   if (view === undefined || config.fences === undefined) return undefined
   for (const service of config.services) {
-    const member = stuckOn(view, service)
-    if (member !== undefined && couldMove(node, view, service) && canBeSpared(node, view, member))
-      return member
+    const member = strayOn(node, view, service) ?? blockerOf(node, view, service)
+    if (member !== undefined && canBeSpared(node, view, member)) return member
   }
   return undefined
+}
+
+/** The member whose failed stop keeps the service down, or another one whose stop waits for it (SPEC S38). */
+function blockerOf(node: ServiceState, view: View, service: ServiceConfig): NodeId | undefined {
+  const member = stuckOn(view, service)
+  if (member === undefined) return undefined
+  const { services } = node.config
+  const needs = needsOf(services, service.name)
+  const affected = [service, ...services.filter(({ name }) => needs.includes(name))]
+  return affected.some((each) => !isRunning(view, each) && couldMove(node, view, each)) ? member : undefined
 }
 
 /** Whether the service should run, and some member could start it. */
@@ -85,6 +111,9 @@ function hasOnlyStuckServices(node: ServiceState, member: NodeId): boolean {
   if (view === undefined) return false
   return config.services.every((service) => {
     if (!service.nodes.includes(member) || stuckOn(view, service) === member) return true
+    const dependents = dependentsOf(config.services, service.name)
+    if (config.services.some((each) => dependents.includes(each.name) && stuckOn(view, each) === member))
+      return true
     const assignment = ordered.services.find((record) => record.service === service.name)?.assignment
     const isOwner = assignment?.owner === member && assignment.incarnation === view.incarnations.get(member)
     return !isOwner && view.phases.get(member)?.get(service.name)?.phase === "stopped"
