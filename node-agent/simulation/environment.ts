@@ -26,6 +26,9 @@ export interface Hooks {
   posted(host: Host, counter: number): void
   granted(host: Host, answer: Grant): void
   serviceStarted(host: Host, service: ServiceName): void
+  /** The control process begins to stop the service, or to restart some of its resources. */
+  serviceStopping(host: Host, service: ServiceName): void
+  resourceStopping(host: Host, service: ServiceName, resource: string, stillRunning: readonly string[]): void
   /** Called before a lease file is written. Returns false if the disk refuses it. */
   acceptsLease(host: Host, service: ServiceName, lease: Pick<LeaseFile, "epoch" | "right">): boolean
   leaseWritten(host: Host, service: ServiceName): void

@@ -53,3 +53,13 @@ export function needsOf(services: Services, name: ServiceName): readonly Service
 export function dependentsOf(services: Services, name: ServiceName): readonly ServiceName[] {
   return services.map((each) => each.name).filter((each) => needsOf(services, each).includes(name))
 }
+
+/** Whether a later program of its service has failed to stop, and may need this resource (SPEC S34). */
+export function isStillNeeded<Member extends { readonly isProgram: boolean }>(
+  inStartOrder: readonly Member[],
+  resource: Member,
+  unstopped: readonly Member[],
+): boolean {
+  const later = inStartOrder.slice(inStartOrder.indexOf(resource) + 1)
+  return resource.isProgram && later.some((each) => each.isProgram && unstopped.includes(each))
+}

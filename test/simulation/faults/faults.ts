@@ -71,6 +71,7 @@ export class Faults {
     for (const set of [failing, hanging, stopFailing, stopHanging]) set.clear()
     world.services.clearObstacles()
     world.services.checks.troubles.clear()
+    world.services.resources.troubles.clear()
     const { cuts, unstartable, unpromotable } = world.replicas
     for (const set of [cuts, unstartable, unpromotable]) set.clear()
     this.#edits?.finish(world)

@@ -6,6 +6,7 @@
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, type NodeId, type ServiceName, stretched } from "../../../protocol/units.ts"
+import { upsetStops, withDependent } from "../stops/faults.ts"
 import { World } from "../world/world.ts"
 import { Changes } from "./changes.ts"
 import { overviewOf } from "./chaos.ts"
@@ -36,6 +37,8 @@ export interface RunOptions {
   readonly ledger?: Ledger
   /** Whether services have health checks, whose results change at random; false by default. */
   readonly hasChecks?: boolean
+  /** Whether a service needs another one, and its stops fail, hang and lie; false by default. */
+  readonly hasDependent?: boolean
   /** Whether the cluster has the profile `fast`, and the network that it requires; false by default. */
   readonly isFast?: boolean
   /** Whether the witness lies for 5 s in every 15, though not about its votes; false by default. */
@@ -75,6 +78,9 @@ export const ledgerOf = (seed: number): Ledger => (seed % 3 === 0 ? "replicas" :
 /** Two of five fresh seeds have health checks. */
 export const hasChecksIn = (seed: number): boolean => seed % 5 < 2
 
+/** Three of eleven fresh seeds have a dependent. */
+export const hasDependentIn = (seed: number): boolean => seed % 11 < 3
+
 /** One of 29 fresh seeds has the profile `fast`, whose heartbeats make a run twenty times as long. */
 export const isFastIn = (seed: number): boolean => seed % 29 === 0
 
@@ -90,9 +96,11 @@ export function runSeed(options: RunOptions): RunResult {
   const further = seed % 8 === 7 ? "in-order" : seed % 4 === 3 ? "independent" : "none"
   const ofChecks = createRandom(Math.imul(seed, 0x2545f491) ^ 0x3c6ef372)
   const ofCopies = createRandom(Math.imul(seed, 0x27d4eb2f) ^ 0x510e527f)
+  const ofStops = createRandom(Math.imul(seed, 0x165667b1) ^ 0x1f83d9ab)
   const plain = drawTopology(random, further, ledger, options.isFast)
   const drawn = seed % 10 === 9 ? withMetro(plain) : plain
-  const { config, tables } = hasChecks ? withChecks(ofChecks, drawn.tables) : drawn
+  const checked = hasChecks ? withChecks(ofChecks, drawn.tables) : drawn
+  const { config, tables } = options.hasDependent ? withDependent(checked.tables) : checked
   const known = new Map<string, Tables>()
   const world = drawWorld(config, random, options, known)
   const changes = new Changes(createRandom(Math.imul(seed, 0x85ebca6b) ^ 0x27d4eb2f), tables, known)
@@ -110,6 +118,7 @@ export function runSeed(options: RunOptions): RunResult {
       faults.next()
       if (liar) liar.lies = world.now % 15_000 < 5000 ? liesWithHonestVotes : []
       if (options.hasSlowCopies && ledger === "replicas" && draw(ofCopies) < 0.3) upsetCopies(world, ofCopies)
+      if (options.hasDependent && draw(ofStops) < 0.3) upsetStops(world, ofStops)
       if (hasChecks && draw(ofChecks) < 0.4) upsetChecks(world, ofChecks)
     }
   })

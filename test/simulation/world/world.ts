@@ -27,6 +27,7 @@ import { WorldCopies } from "./copies.ts"
 import { LeaseDisks } from "./lease-disks.ts"
 import { Books } from "./oracle/books.ts"
 import { Oracle } from "./oracle/oracle.ts"
+import { checkDependents, checkResources } from "./oracle/stops.ts"
 import { Pauses, parted } from "./pauses.ts"
 import { WorldRingKeys } from "./ring-keys.ts"
 import { TimeDaemons } from "./time-daemons.ts"
@@ -71,6 +72,9 @@ export class World extends Simulator {
       posted: (host, counter) => this.#oracle.grants.posted(host, counter, this.now),
       granted: (host, answer) => this.#oracle.grants.granted(host, answer),
       serviceStarted: (host, service) => this.#oracle.leaseFiles.started(host, service, this.now),
+      serviceStopping: (host, service) => checkDependents(host, service, violated),
+      resourceStopping: (host, service, resource, stillRunning) =>
+        checkResources(host, { service, resource, stillRunning }, violated),
       acceptsLease: (host, service, lease) => {
         this.#oracle.leaseFiles.ordered(host, service, lease)
         return this.#leaseDisks.takes(host, service)

@@ -1,7 +1,9 @@
 /** Holds a runner for each service that may run on this node, and applies configuration changes to them. */
 import { isSameService } from "../../../../protocol/configuration/change/change.ts"
+import { hasPrograms } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
+import { dependentsOf } from "../../../../protocol/configuration/stop-times.ts"
 import { type ServiceName, serviceName } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
 import type { FoundService } from "../../../core/step/events.ts"
@@ -15,6 +17,7 @@ import type { Log } from "../log-writer.ts"
 import type { ControlEvent } from "../messages.ts"
 import { abandonedServices, readActivation } from "./activation-file.ts"
 import { clusterHostsOf } from "./cluster-hosts.ts"
+import { dependentsFirst, hasActiveDependent } from "./dependents.ts"
 import { Isolation, type IsolationOptions } from "./isolation.ts"
 import { readDefinitions, writeDefinitions } from "./replaced/definitions-file.ts"
 import { OldServices } from "./replaced/old-services.ts"
@@ -87,6 +90,7 @@ export class ServiceRunners {
     const kept = services.filter((service) => this.#isKept(this.#inherited, service))
     const left = this.#leftBy(this.#inherited)
     this.#replace(
+      this.#inherited,
       [...left.map((each) => this.#runnerOf(each, { isInherited: true })), ...this.#abandonedRunners(left)],
       services.filter((service) => !kept.includes(service)),
     )
@@ -135,13 +139,18 @@ export class ServiceRunners {
     )
     for (const { name } of replaced) this.#runners.delete(name)
     this.#configureRunners()
-    if (config !== before) this.#replace(outdated, fresh)
+    if (config !== before) this.#replace(before, outdated, fresh)
   }
 
-  #replace(outdated: readonly ServiceRunner[], fresh: readonly ServiceConfig[]): void {
+  #replace(before: ClusterConfig, outdated: readonly ServiceRunner[], fresh: readonly ServiceConfig[]): void {
     const config = this.#config
     this.#changes = this.#changes.then(async () => {
-      await Promise.all(outdated.map((runner) => this.oldServices.stop(runner)))
+      await dependentsFirst(before, outdated, async (runner) => {
+        // A dependent's failing stop has ended only if this process is exiting.
+        const dependents = dependentsOf(before.services, runner.name)
+        if (!this.oldServices.failedStops.some(({ service }) => dependents.includes(service)))
+          await this.oldServices.stop(runner)
+      })
       // A report would let other nodes start a service that is still running here.
       if (this.oldServices.failedStops.length > 0) return
       writeDefinitions(this.#options, "services", config)
@@ -159,7 +168,15 @@ export class ServiceRunners {
   async shutDown(): Promise<void> {
     this.oldServices.end()
     await this.#changes
-    await Promise.all([...this.#runners.values()].map((runner) => runner.shutDown()))
+    await dependentsFirst(this.#config, [...this.#runners.values()], async (runner) => {
+      if (!this.#mustStay(runner.name)) await runner.shutDown()
+    })
+  }
+
+  /** A dependent has failed to stop. Addresses go all the same, because no data is lost without them. */
+  #mustStay(name: ServiceName): boolean {
+    if (!hasActiveDependent(this.#options.runtimeDirectory, this.#config, name)) return false
+    return this.#config.services.some((each) => each.name === name && hasPrograms(each, kinds))
   }
 
   /** Answers a request about an instance. `noted` gets the outcome of one that orders a job. */
