@@ -107,7 +107,7 @@ export const dropped: Readonly<Record<DropReason | "foreign" | "oversized" | "sh
 }
 
 /** Why a node cannot run a service (`unable` in JSON), or had to stop one. */
-export const unable: Readonly<Record<Cause, Explanation>> = {
+export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone">, Explanation>> = {
   "no-control": {
     means: "The agent's control process is not running, so nothing can be started.",
     advice: "It is restarted automatically; if it stays down, read the agent's log.",
@@ -191,15 +191,6 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
   disabled: {
     means: "The service would do damage as configured, so no node starts it.",
     advice: `\`quorumbeat config check ${defaultPaths.config}\` shows the cause; correct the file and apply it.`,
-  },
-  "probe-failed": {
-    means:
-      "The monitor cannot tell whether the service runs on a node, so it is stopped there as a precaution.",
-    advice: "Read the agent's log on that node, and repair the monitor.",
-  },
-  "left-alone": {
-    means: "The service was started or has stopped during maintenance, and the agent has not interfered.",
-    advice: "Before you end maintenance, make sure that it runs only on its owner.",
   },
   "found-active": {
     means:

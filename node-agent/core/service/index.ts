@@ -90,7 +90,7 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
     case "service-died":
       return onServiceDied(step, event)
     case "service-found":
-      return onServiceFound(step, event.service)
+      return onServiceFound(step, event)
     case "service-as-expected":
       return onServiceAsExpected(step, event.service)
     case "service-looked-at":

@@ -1,8 +1,7 @@
 /** The stop of a simulated service, resource by resource (SPEC S34). */
-import { hasPrograms } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import { isStillNeeded } from "../../../protocol/configuration/stop-times.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
-import { kinds } from "../../resources/kinds.ts"
+import { kindOf } from "../../resources/kinds.ts"
 import type { Environment } from "../environment.ts"
 import type { Host } from "../machine.ts"
 
@@ -26,7 +25,7 @@ export class WorldResources {
     const members = (host.config.services.find(({ name }) => name === service)?.resources ?? []).map(
       (each) => ({
         name: each.name,
-        isProgram: hasPrograms({ resources: [each] }, kinds),
+        isProgram: kindOf(each).needsFiles,
         trouble: this.troubles.get(`${host.id}:${service}:${each.name}`),
       }),
     )

@@ -68,7 +68,7 @@ export const stopMutations: readonly Mutation[] = [
   {
     name: "relapse-forgotten",
     rule: "[S39] a stop that succeeds does not clear the earlier relapses",
-    patches: [patch("node-agent/core/service/findings.ts", "probation?.relapses ?? 0", "0")],
+    patches: [patch("node-agent/core/service/strays/probation.ts", "probation?.relapses ?? 0", "0")],
     shown: { by: "schedule", schedule: "stray-comes-back" },
   },
 ]

@@ -122,3 +122,12 @@ test("[S39] in maintenance the status follows what the monitors find", () => {
   world.run(2_000)
   expect(shopAt(world)).toMatchObject({ state: "running", findings: undefined })
 })
+
+test("[S39] a monitor that passes on all nodes gets no node fenced", () => {
+  const world = cluster()
+  for (let times = 0; times < 4; times++) {
+    world.event(nodeId(3), { kind: "service-found", service: shop, isDoubtful: true })
+    world.run(3_000)
+  }
+  expect(shopAt(world, 3).problems).toEqual([])
+})

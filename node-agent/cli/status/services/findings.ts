@@ -1,5 +1,5 @@
 /** Faults for copies of a service that should not run, and for changes during maintenance (SPEC S39). */
-import type { ServiceFinding } from "../../../core/service/findings.ts"
+import type { ServiceFinding } from "../../../core/service/strays/findings.ts"
 import type { NodeStatus } from "../../../core/status.ts"
 import type { Problem } from "../verdict.ts"
 

@@ -12,6 +12,7 @@ import { monotonicNow } from "../../kernel/clock.ts"
 import type { Leftover } from "../../programs/leftovers.ts"
 import type { ControlEvent } from "../messages.ts"
 import { readActivation } from "./activation-file.ts"
+import { hasActiveDependent } from "./dependents.ts"
 import { readDefinitions, writeDefinitions } from "./replaced/definitions-file.ts"
 import { OldServices } from "./replaced/old-services.ts"
 import type { RunnersOptions } from "./runners.ts"
@@ -28,16 +29,21 @@ const stableAfter = 60_000
 /** A clone needs no right to start. Only the timeouts of its resources apply. */
 const startWithin = millis(3_600_000)
 
+/** Time in ms between two looks whether the dependents of a clone have stopped. */
+const dependentsInterval = 100
+
 export class Clones {
   readonly oldServices: OldServices
   readonly #options: RunnersOptions
   readonly #keepers = new Map<ServiceName, { readonly text: string; readonly keeper: CloneKeeper }>()
   /** Old clones stop before their replacements start. */
   #changes: Promise<unknown> = Promise.resolve()
+  #config: ClusterConfig
 
   constructor(options: RunnersOptions) {
     this.oldServices = new OldServices(options.emit)
     this.#options = options
+    this.#config = options.config
   }
 
   /** Probes the clones. `leftovers` are the operations that a previous control process left behind. */
@@ -48,9 +54,7 @@ export class Clones {
     const left = viewOf(readDefinitions(this.#options, "clones", config), node.id).clones.filter(
       (each) => !current.includes(textOf(each)) && readActivation(runtimeDirectory, each.name) !== undefined,
     )
-    this.#changes = Promise.all(
-      left.map((clone) => new CloneKeeper(clone, this.#options).removeInherited(this.oldServices)),
-    )
+    this.#changes = Promise.all(left.map((clone) => this.#keeperOf(clone).removeInherited(this.oldServices)))
     this.#follow(this.#options.config, leftovers)
   }
 
@@ -72,10 +76,21 @@ export class Clones {
     this.oldServices.end()
     // Do this first, so that no replacement starts while the process is exiting.
     const stopping = [...this.#keepers.values()].map(({ keeper }) => keeper.shutDown())
-    await Promise.all([this.#changes, ...stopping])
+    // The services have had their stops, so a change that still waits for a dependent would wait for ever.
+    const isBlocked = this.#config.clones?.some(({ name }) => this.#isNeeded(name))
+    await Promise.all([isBlocked ? undefined : this.#changes, ...stopping])
+  }
+
+  #isNeeded(name: ServiceName): boolean {
+    return hasActiveDependent(this.#options.runtimeDirectory, this.#config, name)
+  }
+
+  #keeperOf(clone: CloneConfig): CloneKeeper {
+    return new CloneKeeper(clone, this.#options, () => this.#isNeeded(clone.name))
   }
 
   #follow(config: ClusterConfig, leftovers: readonly Leftover[]): void {
+    this.#config = config
     const here = viewOf(config, this.#options.node.id).clones
     const texts = new Map(here.map((clone) => [clone.name, canonicalJson(clone.resources)]))
     const outdated = [...this.#keepers].filter(([name, { text }]) => texts.get(name) !== text)
@@ -87,7 +102,7 @@ export class Clones {
       if (this.oldServices.failedStops.length === 0) writeDefinitions(this.#options, "clones", config)
     })
     for (const clone of here.filter(({ name }) => !this.#keepers.has(name))) {
-      const keeper = new CloneKeeper(clone, this.#options)
+      const keeper = this.#keeperOf(clone)
       this.#keepers.set(clone.name, { keeper, text: texts.get(clone.name) ?? "" })
       const isInterrupted = leftovers.some(({ service }) => service === clone.name)
       void this.#changes.then(() => keeper.begin(isInterrupted))
@@ -111,6 +126,7 @@ class CloneKeeper {
   /** This node's index among the clone's nodes. Updated in place, because the clone keeps running. */
   readonly place = { index: 0, count: 0 }
   readonly #emit: (event: ControlEvent) => void
+  readonly #isNeeded: () => boolean
   #order: CloneOrder | undefined
   #state: State = "unknown"
   /** The failed resource of a running clone. */
@@ -123,7 +139,12 @@ class CloneKeeper {
   #timer: NodeJS.Timeout | undefined
   #lastReport: string | undefined
 
-  constructor(clone: CloneConfig, { runtimeDirectory, config, node, log, emit }: RunnersOptions) {
+  constructor(
+    clone: CloneConfig,
+    { runtimeDirectory, config, node, log, emit }: RunnersOptions,
+    isNeeded: () => boolean,
+  ) {
+    this.#isNeeded = isNeeded
     this.#name = clone.name
     this.#emit = emit
     this.#runtimeDirectory = runtimeDirectory
@@ -164,7 +185,7 @@ class CloneKeeper {
 
   async shutDown(): Promise<void> {
     this.#end()
-    await this.#runner?.shutDown()
+    if (!this.#isNeeded()) await this.#runner?.shutDown()
   }
 
   /** Stops a clone that an earlier control process started. */
@@ -177,6 +198,7 @@ class CloneKeeper {
     this.#end()
     if (this.#runner === undefined) return
     this.#report(false, "stopping for a change")
+    if (this.#isNeeded()) await new Promise<void>((resolve) => this.#afterDependents(resolve))
     await oldServices.stop(this.#runner)
     if (!oldServices.failedStops.some(({ service }) => service === this.#name))
       removeServiceFiles(this.#runtimeDirectory, this.#name)
@@ -233,7 +255,8 @@ class CloneKeeper {
     if (this.#order === "stop" && isUp) this.#stop("in standby")
     if (this.#order !== "run") return
     if (this.#state === "stopped") this.#withBackoff(() => this.#start(undefined))
-    if (this.#state === "failed") this.#withBackoff(() => this.#start(this.#failed))
+    if (this.#state === "failed")
+      this.#withBackoff(() => this.#afterDependents(() => this.#start(this.#failed)))
   }
 
   /** Runs immediately the first time, and then with exponential backoff. */
@@ -258,6 +281,12 @@ class CloneKeeper {
     this.#stopReason = reason
     this.#report(false, reason, "stopping")
     this.#operation += 1
-    this.#runner?.stop(this.#operation)
+    this.#afterDependents(() => this.#runner?.stop(this.#operation))
+  }
+
+  /** The core stops them when it learns that the clone is not running (SPEC S38.4). */
+  #afterDependents(run: () => void): void {
+    if (this.#isNeeded()) this.#timer = setTimeout(() => this.#afterDependents(run), dependentsInterval)
+    else run()
   }
 }

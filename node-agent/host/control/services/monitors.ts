@@ -45,6 +45,7 @@ export interface MonitorOptions {
   readonly bypass?: GateBypass | undefined
   /** Takes each periodic finding of a resource that should be stopped. */
   readonly probed?: (resource: Resource, finding: Finding) => void
+  readonly alwaysPasses?: (resource: Resource) => boolean
   /** Called after each periodic check. */
   readonly checked?: () => void
   readonly emit: (event: ControlEvent) => void
@@ -70,6 +71,8 @@ export class Monitors {
   /** Each cancels a scheduled check. */
   readonly #scheduled = new Set<() => void>()
   readonly #checks = new Set<AbortController>()
+  /** The resources that were last reported as failed, or as found running. */
+  readonly #reported = new Set<Resource>()
   readonly #inconclusive = new Map<Resource, Inconclusive>()
   /** Consecutive failed checks of resources that should be stopped. */
   readonly #failedProbes = new Map<Resource, { readonly count: number; readonly reason: string }>()
@@ -81,6 +84,7 @@ export class Monitors {
   begin(firstCheck: "soon" | "regular" = "regular"): void {
     // A cancelled check may have left an entry.
     this.#inconclusive.clear()
+    this.#reported.clear()
     this.#failedProbes.clear()
     for (const resource of this.#options.resources)
       this.#checkLater(resource, firstCheck === "soon" && !resource.isCheckCheap ? firstInterval : undefined)
@@ -157,7 +161,17 @@ export class Monitors {
     // The result is reported again until the service is stopped, because an earlier report may have had no
     // effect.
     this.#checkLater(resource)
-    if (expected() === "stopped" && finding.kind === "running") emit({ kind: "service-found", service })
+    this.#report(resource, finding, failure)
+  }
+
+  #report(resource: Resource, finding: Finding, failure: Failure | undefined): void {
+    const { service, emit, expected, alwaysPasses } = this.#options
+    if (finding.kind === expected() && this.#reported.delete(resource) && this.#reported.size === 0)
+      emit({ kind: "service-as-expected", service })
+    const isStray = expected() === "stopped" && finding.kind === "running"
+    if (isStray || failure !== undefined) this.#reported.add(resource)
+    if (isStray)
+      emit({ kind: "service-found", service, ...(alwaysPasses?.(resource) && { isDoubtful: true }) })
     if (failure === undefined) return
     const { name } = resource.config
     const { reason, obstacle } = failure

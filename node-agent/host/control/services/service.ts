@@ -143,6 +143,8 @@ export class ServiceRunner {
       epoch: () => this.#epoch,
       probed: (resource, finding) => this.#members[this.#resources.indexOf(resource)]?.noteProbe(finding),
       bypass: this.#bypass,
+      alwaysPasses: (resource) =>
+        this.#members.some((each) => each.resource === resource && each.alwaysPasses),
       checked: () => this.#prechecks.noteImpairment(this.impairments[0]),
       obstacleOf: (resource) => this.#obstacleOf(resource),
       emit: options.emit,
@@ -321,7 +323,11 @@ export class ServiceRunner {
       await this.#markStopped()
       return { ...this.#found("stopped"), obstacle }
     }
-    return this.#found("unknown", this.#describe(findings))
+    const found = { ...this.#found("unknown", this.#describe(findings)), epoch: activation?.epoch }
+    const isSeen = this.#members.some(
+      (each, index) => findings[index]?.kind === "running" && !each.alwaysPasses,
+    )
+    return isSeen && activation === undefined ? { ...found, isStray: true } : found
   }
 
   #enqueue(job: () => Promise<void>): void {

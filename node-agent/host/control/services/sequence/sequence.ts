@@ -1,6 +1,7 @@
 /** The order in which the resources of one service start and stop (SPEC S34, S36). */
 
 import type { CloneConfig, ServiceConfig } from "../../../../../protocol/configuration/cluster.ts"
+import { isStillNeeded } from "../../../../../protocol/configuration/stop-times.ts"
 import type { AdjustedInstant } from "../../../../../protocol/units.ts"
 import type { Right } from "../../../../resources/context.ts"
 import { kindOf } from "../../../../resources/kinds.ts"
@@ -62,16 +63,16 @@ export async function startFrom(
 export async function stopAll(sequence: Sequence, epoch: string, demotes = false): Promise<string[]> {
   const { members, replica } = sequence
   const failures: string[] = []
-  let neededBelow = 0
+  const unstopped: VerifiedResource[] = []
   for (const member of inOrderOfStop(sequence)) {
     const { resource, isProgram } = member
-    if (isProgram && members.indexOf(member) < neededBelow) continue
+    if (isStillNeeded(members, member, unstopped)) continue
     if (demotes && resource === replica?.primary) await replica.demote()
     const stopped = failureOf(member.stop(epoch))
     const failure = await (replica?.whileStopping(epoch, stopped) ?? stopped)
     const own = failure === undefined ? [] : [`stop of ${resource.config.name}: ${failure}`]
     if (isProgram) own.push(...(await endOperations(sequence, member)))
-    if (isProgram && own.length > 0) neededBelow = members.indexOf(member)
+    if (own.length > 0) unstopped.push(member)
     failures.push(...own)
   }
   return failures

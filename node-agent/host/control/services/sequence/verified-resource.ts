@@ -131,6 +131,11 @@ export class VerifiedResource {
     this.#note({ phase: "stopped", baseline: kind })
   }
 
+  /** Whether the monitor passes even while the resource is stopped (SPEC S35.2). */
+  get alwaysPasses(): boolean {
+    return this.#isStopped({ kind: "running" })
+  }
+
   /** Whether processes of a start are running that no stop has dealt with. */
   get hasProcesses(): boolean {
     return this.#processes().length > 0

@@ -1,0 +1,26 @@
+/** Services that are not what the cluster made them: strays, failed stops, manual changes (SPEC S39). */
+import type { ServiceName } from "../../../../protocol/units.ts"
+import type { ReportedPhase } from "../../quorum/state.ts"
+import { nameOf } from "../../step/step.ts"
+import type { ServiceState } from "../state.ts"
+
+export interface ServiceFinding {
+  readonly node: string
+  readonly kind: "stop-failed" | "came-back" | "active" | "not-running"
+}
+
+/** For the status. Undefined if there are none. */
+export function findingsOf(node: ServiceState, service: ServiceName): readonly ServiceFinding[] | undefined {
+  const findings = node.view?.members.flatMap((member) => {
+    const reported = node.view?.phases.get(member)?.get(service)
+    const kind = reported && findingIn(reported)
+    return kind === undefined ? [] : [{ node: nameOf(node, member), kind }]
+  })
+  return findings?.length === 0 ? undefined : findings
+}
+
+function findingIn({ phase, cause, failedStops = 0 }: ReportedPhase): ServiceFinding["kind"] | undefined {
+  if (cause === "left-alone") return phase === "running" ? "not-running" : "active"
+  if (failedStops > 0) return phase === "stopped" ? "came-back" : "stop-failed"
+  return cause === "found-active" && phase !== "stopped" ? "active" : undefined
+}
