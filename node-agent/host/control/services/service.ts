@@ -448,7 +448,8 @@ export class ServiceRunner {
   }
 
   async #markStopped(stopped?: () => void): Promise<void> {
-    const firstCheck = this.#activity === "stopping" ? "soon" : "regular"
+    const isCheckable = !this.#members.some(({ alwaysPasses }) => alwaysPasses)
+    const firstCheck = this.#activity === "stopping" && isCheckable ? "soon" : "regular"
     this.#activity = "stopped"
     removeActivation(this.#options.runtimeDirectory, this.name)
     this.#replica?.beReplica()

@@ -27,7 +27,7 @@ import {
 } from "../../../programs/started-processes.ts"
 import { type ResourceRecord, readRecord, writeRecord } from "./resource-record.ts"
 
-/** A resource that is active before this many probes have found it stopped has come back (SPEC S35.4). */
+/** A clone that is active before this many probes have found it stopped has come back (SPEC S35.4). */
 const probesAfterStop = 3
 /** Time in ms for the probe before a start. A health check may hang while its service is down. */
 const baselineTimeout = 1_000
@@ -111,7 +111,8 @@ export class VerifiedResource {
     // The script may fail only because its disk is no longer mounted.
     if (!isActive && this.resource.isScripted && this.#surroundings.isDependent)
       return await this.resource.stop(epoch).catch(() => undefined)
-    const isBack = isActive && this.#probesLeft > 0
+    // For other services, the core counts the relapses (SPEC S39).
+    const isBack = isActive && this.#context.clone !== undefined && this.#probesLeft > 0
     this.doubt()
     await this.#stop(epoch)
     if (isBack) throw new Error("it was active again after its stop")

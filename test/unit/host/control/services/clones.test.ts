@@ -75,6 +75,8 @@ test("[S29] [S34] a clone whose stop fails says so, and keeps its earlier resour
   rmSync(join(directory, "stuck"))
   await eventually(() => told.at(-1) === "in standby", 20_000)
   expect(notes().at(-1)).toBe("stop one")
+  writeFileSync(join(directory, "two"), "")
+  await eventually(() => told.includes("failed: stop of two: it was active again after its stop"), 20_000)
 })
 
 test("[S29] in maintenance, a clone that fails is left alone", async () => {

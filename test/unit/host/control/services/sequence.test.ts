@@ -150,17 +150,14 @@ describe("[S35] a stop that exits with 0", () => {
       .toBe(`the stop of app has left sleep (PID ${shared}) running`)
   })
 
-  it("has failed each time that the resource comes back", async () => {
+  it("is checked again long before the next regular probe", async () => {
     const { start, stop, touch, has, events } = shop({})
     await start()
     await stop()
-    for (const _ of [1, 2]) {
-      touch("app")
-      await eventually(() => events.some(({ kind }) => kind === "service-found"), 20_000)
-      expect(await stop()).toMatchObject({ reason: "stop of app: it was active again after its stop" })
-      expect(has("app")).toBe(false)
-    }
+    touch("app")
+    await eventually(() => events.some(({ kind }) => kind === "service-found"), 20_000)
     expect(await stop()).toMatchObject(stopped)
+    expect(has("app")).toBe(false)
   })
 })
 
