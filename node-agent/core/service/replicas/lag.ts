@@ -1,4 +1,4 @@
-/** Which replicas keep up with the primary on this node, judging by its progress reports (SPEC RS10). Pure. */
+/** Which replicas keep up with the primary on this node, by its progress reports (SPEC RS10). Pure. */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { defaults, wanPatience } from "../../../../protocol/configuration/profiles.ts"
 import { elapsed, type Instant, type NodeId } from "../../../../protocol/units.ts"
