@@ -55,7 +55,7 @@ export function isAmong(known: StartedProcesses["main"], { pid, startTime }: Pro
 
 function markOf(pid: number): number | undefined {
   try {
-    return Number(/^Max file locks +(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, "latin1"))?.[1])
+    return Number(/\slocks +(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, "latin1"))?.[1])
   } catch {
     // The process has exited.
     return undefined

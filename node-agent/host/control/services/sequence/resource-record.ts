@@ -1,4 +1,4 @@
-/** `<runtime dir>/<service>~<resource>.record`: what the next control process must know to stop a resource. */
+/** `<runtime dir>/<service>~<resource>.record`: what the next control process needs for a stop. */
 import { readFileSync } from "node:fs"
 import { removeQuietly, replaceFileNow } from "../../../files/replace.ts"
 import { bootId } from "../../../programs/operation.ts"

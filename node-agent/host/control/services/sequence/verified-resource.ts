@@ -132,7 +132,7 @@ export class VerifiedResource {
     this.#note({ phase: "stopped", baseline: kind })
   }
 
-  /** Whether the monitor passes even while the resource is stopped (SPEC S35.2). */
+  /** Whether the monitor passes even while the resource is stopped (SPEC S35.5). */
   get alwaysPasses(): boolean {
     return this.#isStopped({ kind: "running" })
   }
