@@ -44,6 +44,7 @@ it("[PG12] an earlier postgresql.auto.conf of the agent is noticed and repaired"
   // As ALTER SYSTEM does, if it has read the file before the agent's change.
   writeFileSync(settingsOf(a1), alone)
   await a1.ask("SELECT pg_reload_conf()")
+  await expect.poll(awaited, patiently).not.toBe(waitsForA2)
   await a1.resource.monitor()
   expect(a1.resource.notes()).toContainEqual(expect.objectContaining({ effect: "unsafe" }))
   await expect.poll(awaited, patiently).toBe(waitsForA2)

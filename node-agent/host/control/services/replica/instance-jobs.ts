@@ -95,6 +95,11 @@ export class InstanceJobs {
     return this.notes.some(({ topic }) => topic === primaryDown)
   }
 
+  /** An operator has given up the data of a kind that makes no copy of its own (SPEC RS38). */
+  get awaitsRejoin(): boolean {
+    return this.#job?.kind === "reinit" && this.#job.state === "running" && !this.#replica.operations
+  }
+
   get isHolding(): boolean {
     return this.#hold !== undefined
   }

@@ -421,8 +421,9 @@ export class ReplicaKeeper {
       if (result === "following") this.#following = order
       return result === "following"
     }
+    const mayReplace = order.mayReplace || (order.isHeld === true && this.jobs.awaitsRejoin)
     // A diverged node leaves the set because of its report, and then gets the order to replace its data.
-    if ((await follows()) || !order.mayReplace || primary === undefined) return
+    if ((await follows()) || !mayReplace || primary === undefined) return
     const mismatch = `its data does not match that of ${primary.name}`
     if (this.jobs.isMaintained) throw new Error(`${mismatch}, and is replaced after maintenance`)
     await this.#rejoins.attempt(async () => {
