@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import { findingProblems } from "../../../node-agent/cli/status/services/findings.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
-import { nodeId } from "../../../protocol/units.ts"
+import { nodeId, siteId } from "../../../protocol/units.ts"
 import { configOf } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"
 import { disk, formed, move, notRestarted, shop, shopTables } from "./schedules.ts"
@@ -58,6 +58,20 @@ test.each([
   world.start(1)
   world.run(20_000)
   expect([world.active(disk), world.active(shop), world.violations]).toEqual([[to], [to], []])
+})
+
+test("[S38] the shop follows a disk that leaves because of a health check", () => {
+  const check = [{ name: "uplink", run: ["/usr/bin/check"], interval_ms: 200 }]
+  const world = cluster({ ...shopTables({ prefer: ["uplink"] }), check })
+  world.services.checks.troubles.set("1:uplink", "fails")
+  expect([notRestarted(world, 2), world.violations]).toEqual([undefined, []])
+})
+
+test("[S38] the disk stops after the shop when their ticket moves", () => {
+  const world = formed(configOf("2x1", { ...shopTables(), fence: [] }))
+  for (const { name } of world.config.tickets)
+    world.command(1, { kind: "ticket-move", ticket: name, to: siteId(world.host(2).site) })
+  expect([notRestarted(world, 2), world.violations]).toEqual([undefined, []])
 })
 
 test("[S38] without a fence device, the disk stays until the shop has stopped, and that is critical", () => {
