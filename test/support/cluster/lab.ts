@@ -161,6 +161,10 @@ export class Lab {
         status.membership === "operational" ? [] : [`${name} is ${status.membership}`],
         members === expected.sort().join() ? [] : [`${name} is in a ring of ${members}`],
         status.rights.voice.held ? [] : [`${name} has no voice`],
+        // The ledger writes before its start has passed the first check.
+        status.services
+          .filter((each) => each.name === "ledger" && each.state === "starting")
+          .map(() => `${name} sees the ledger starting`),
         status.sites
           .filter((each) => each.state === "silent" && sites.has(each.name))
           .map((each) => `${name} does not hear ${each.name}`),
