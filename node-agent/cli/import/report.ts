@@ -20,6 +20,7 @@ import { aligned } from "../table.ts"
 import { type Draft, type GivenLinks, type Imported, type LedgerEntry, verdicts } from "./draft.ts"
 import { draftText, hasEvenVotes } from "./draft-text.ts"
 import { joinOptions } from "./first-node.ts"
+import { withFencing } from "./shared-data.ts"
 
 export const importOptions = {
   cluster: { value: "NAME", about: "name of the cluster (default: that of the files, or main)" },
@@ -28,6 +29,13 @@ export const importOptions = {
     multiple: true,
     about:
       "address of a node for the heartbeats, if the files do not give it. Can be repeated, also for one node",
+  },
+  "shared-data": {
+    value: "ANSWER",
+    multiple: true,
+    about:
+      "yes or no, or SERVICE=yes or SERVICE=no: whether programs write to anything that another node also " +
+      "uses. With no they need no watchdog. Asked on a terminal, otherwise yes. Can be repeated",
   },
   output: { value: "FILE", short: "o", default: "draft.toml", about: "draft to write" },
   force: { about: "overwrite the draft if it exists" },
@@ -43,7 +51,8 @@ export interface Source {
 export async function runImport(source: Source, values: Values<typeof importOptions>): Promise<number> {
   const links = givenLinks(values.link)
   const { draft: read, ledger } = await source.read(links)
-  const draft = completed(read, links, values.cluster)
+  const whole = completed(read, links, values.cluster)
+  const draft = await withFencing(whole, checked(draftText(whole), ledger), values["shared-data"])
   const text = draftText(draft)
   const config = checked(text, ledger)
   write(values.output, text, values.force)

@@ -15,13 +15,12 @@ import { withoutService } from "../config/text/cluster-text.ts"
 import { type NewService, withService } from "../config/text/service-text.ts"
 import { TomlEditor } from "../config/text/toml-editor.ts"
 import { refuseDuplicates, refuseUsedAddresses } from "../config/used-addresses.ts"
-import { onTerminal } from "../interruption.ts"
 import { defaultPaths } from "../paths.ts"
 import { confirmation, hasTerminal } from "./action.ts"
 import { disableAtBoot, enabledUnits, mayDisable, withoutEnabled } from "./enabled-units.ts"
 import { awaitStart } from "./first-start.ts"
 import { addAddress, addressResources, currentFile, refuseUnfinished } from "./services.ts"
-import { accept, type Risk, watchdogRisk } from "./watchdog-risk.ts"
+import { accept, askYesOrNo, type Risk, sharedDataQuestion, watchdogRisk } from "./watchdog-risk.ts"
 
 const options = {
   ip: {
@@ -259,16 +258,9 @@ async function writesSharedData(asked: Asked, existing: ServiceConfig | undefine
   const given = asked["shared-data"]
   if (given !== undefined) return given === "yes"
   if (existing !== undefined) return existing.proof.kind === "watchdog" || existing.proof.kind === "operator"
-  const subject = asked.unit.join(" or ")
-  const question = `Does ${subject} write to anything that another node also uses, such as a shared disk, NFS or a remote database?`
+  const question = sharedDataQuestion(asked.unit.join(" or "))
   if (!hasTerminal()) throw usageFailure(`${question} Answer with --shared-data yes or --shared-data no`)
-  return onTerminal(async (ask) => {
-    // There is no default, because a wrong "no" can cost data.
-    for (;;) {
-      const answer = await ask(`${question} [y/n] `)
-      if (/^(y|yes|n|no)$/i.test(answer)) return /^y/i.test(answer)
-    }
-  })
+  return askYesOrNo(question)
 }
 
 const databaseUnit =

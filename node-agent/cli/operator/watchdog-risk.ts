@@ -1,7 +1,9 @@
 /** What an operator has to know, and agree to, before a node gets a watchdog. */
+
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { takeoverBounds } from "../../../protocol/proof-sheet/failover.ts"
 import { print } from "../command.ts"
+import { onTerminal } from "../interruption.ts"
 import { duration } from "../status/words.ts"
 import { confirmed } from "./action.ts"
 
@@ -26,4 +28,19 @@ export function watchdogRisk(next: ClusterConfig, service: ServiceConfig): Risk 
 export async function accept([explanation, risk]: Risk, yes: boolean): Promise<void> {
   print(explanation)
   if (!yes) await confirmed(risk)
+}
+
+/** With "no", the gate is enough. */
+export function sharedDataQuestion(subject: string): string {
+  return `Does ${subject} write to anything that another node also uses, such as a shared disk, NFS or a remote database?`
+}
+
+/** There is no default, because a wrong "no" can cost data. */
+export function askYesOrNo(question: string): Promise<boolean> {
+  return onTerminal(async (ask) => {
+    for (;;) {
+      const answer = await ask(`${question} [y/n] `)
+      if (/^(y|yes|n|no)$/i.test(answer)) return /^y/i.test(answer)
+    }
+  })
 }

@@ -88,13 +88,6 @@ export function serviceOf(
     questions.push(
       `the files give ${name} different addresses, so some disappear when it moves. If that is a mistake, correct the files and import again.`,
     )
-  if (!isGated && resources.length > 0)
-    questions.push(
-      `${name} runs scripts or adds routes, so a watchdog resets a node that cannot stop it.` +
-        (hasAddresses
-          ? ' If they act only on their own machine, proof = "gate" is right, and fails over faster.'
-          : ""),
-    )
   const keys = {
     nodes,
     proof: resources.length === 0 ? undefined : isGated ? "gate" : "watchdog",

@@ -19,6 +19,6 @@ export function lossesOf(
         : `${id} loses on-fail=${reaction} of its ${action}. After a failure, ${name} restarts or moves, and a failed stop needs its fencing method.`,
     ),
   )
-  const fencing = `${name} gets proof = "watchdog", because the imported fence devices do not cover all its nodes. To keep power fencing, add the missing devices and set proof = "operator".`
+  const fencing = `${name} loses power fencing, because the imported fence devices do not cover all its nodes. To keep it, add the missing devices and set proof = "operator".`
   return [...reactions, ...(keys.proof === "watchdog" && hadDevices ? [fencing] : [])]
 }

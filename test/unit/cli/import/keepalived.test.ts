@@ -84,7 +84,7 @@ describe("the samples", () => {
   })
 
   it("a router's sync group is one service with a watchdog", () => {
-    const { services, checks, ledger, todo } = draftOf(sample("router"))
+    const { services, checks, ledger } = draftOf(sample("router"))
     expect(services).toMatchObject([
       {
         name: "border",
@@ -102,7 +102,6 @@ describe("the samples", () => {
     ])
     expect(checks).toHaveLength(1)
     expect(ledger).toMatch(/lost .*use_vmac -> .*gratuitous ARP/)
-    expect(todo).toContain('proof = "gate" is right')
   })
 
   it("name servers have opposite first choices and share a required check", () => {
