@@ -60,8 +60,9 @@ it("[PG13] a command that refuses a file which the previous primary archived doe
     await eventually(() => noteOf(a2, "archive")).toContain(`info: the archiver refuses ${twice}`)
     last = await lab.fill(a2)
     await eventually(() => lab.archived).toContain(last)
-    await eventually(() => noteOf(a2, "archive")).toBe("")
   }
+  // The note stays while the file is queued for its second attempt.
+  await eventually(() => noteOf(a2, "archive")).toBe("")
   await knowsArchived(a2, last)
   expect(await lab.restoredRows()).toBe(5)
 })
