@@ -93,7 +93,7 @@ export function judge(answer: StatusAnswer): Verdict {
     // The refusal is listed as a separate fault, with the right advice.
     const { reason } = status.witness
     const isRefused = ["refused:counter-not-rising", "node-runs-elsewhere", "restored"].includes(reason ?? "")
-    const fix = isRefused ? undefined : quorumAdvice(status.rights.voice.witness_vote_free_in_ms)
+    const fix = isRefused ? undefined : quorumAdvice(status.rights.voice)
     const text = "this membership has no quorum, so nothing may run here"
     return noRights({ text, fix }, ...faultsIn(answer))
   }
@@ -110,7 +110,10 @@ export function judge(answer: StatusAnswer): Verdict {
   return { kind, state, ...found, next_failure: withLinkDoubts(nextFailureOf(status, found), answer) }
 }
 
-function quorumAdvice(voteFreeIn: number | undefined): string {
+function quorumAdvice(quorum: StatusAnswer["status"]["rights"]["voice"]): string {
+  const { witness_vote_free_in_ms: voteFreeIn, without_record: forgetful } = quorum
+  if (forgetful !== undefined)
+    return `Start the other nodes of the site. A node that has lost its state.json (${forgetful.join(", ")}) has no vote until it has caught up with them.`
   if (voteFreeIn === undefined)
     return "Start the other nodes of the site, or repair the connection to them or to the witness."
   const seconds = Math.ceil(voteFreeIn / 1_000)

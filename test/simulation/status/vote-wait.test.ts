@@ -28,3 +28,16 @@ test("the status says how long the survivor of a pair waits for the witness's vo
   expect(world.runUntil(() => status().rights.voice.held, 5_000)).toBe(true)
   expect(status().rights.voice.witness_vote_free_in_ms).toBeUndefined()
 })
+
+test("[V12] the status names a lost record as the reason why the survivor has no quorum", () => {
+  const world = new World(configOf("1x2"), { seed: 1 })
+  world.start()
+  world.run(5_000)
+  world.kill(1, 2)
+  world.loseDisk(2)
+  world.start(2)
+  world.run(5_000)
+  const status = statusOf(world.core(2), world.core(2).steppedAt)
+  const answer = { age_ms: 0, status, host: { gate: { kind: "none" } } } as unknown as StatusAnswer
+  expect(judge(answer).faults[0]?.fix).toContain("has lost its state.json (n2)")
+})
