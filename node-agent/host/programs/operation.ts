@@ -22,6 +22,7 @@ import { type AdjustedInstant, adjustedInstant, elapsed } from "../../../protoco
 import { createPrivateDirectory } from "../files/lease.ts"
 import { removeQuietly, replaceFileNow } from "../files/replace.ts"
 import { monotonicNow } from "../kernel/clock.ts"
+import { setCheckLimits } from "./bounds.ts"
 import { feed, type Limits, type Outcome, outcomeOf } from "./outcome.ts"
 import type { ProgramOutput } from "./output-file.ts"
 import { endGroup } from "./processes.ts"
@@ -96,6 +97,7 @@ renewed() {
 }
 [ "$2" -eq 0 ] || before "$2" || renewed "$4" "$5" "$6" || { true >| "$1"; exit ${lateStatus}; }
 [ -z "$7" ] || { ulimit -S -x "$7" || ulimit -S -w "$7"; } 2> /dev/null
+[ "$3" != check ] || ${setCheckLimits}
 shift 7
 exec "$@"`
 

@@ -184,6 +184,15 @@ describe("[S37] bounds", () => {
   })
   const flood = "head -c 20M /dev/zero > /dev/stdout"
 
+  it("a health check cannot take all memory or descriptors", async () => {
+    const directory = temporaryDirectory()
+    const context = contextOf(directory)
+    const memory = "$(awk '/^MemTotal/ { print $2 }' /proc/meminfo)"
+    const limited = script(directory, `test $(ulimit -d) -lt ${memory}; test $(ulimit -n) -le 4096`)
+    expect(await context.run({ ...limited, action: "check" })).toBe(0)
+    context.close()
+  })
+
   it("a daemon can print without the agent, and its file stays small", async () => {
     const directory = temporaryDirectory()
     const context = contextOf(directory)
