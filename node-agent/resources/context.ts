@@ -28,6 +28,8 @@ export interface ServiceContext {
   readonly serviceNodes: readonly NodeId[]
   /** The resources that the service has on this node. Left out for a clone. */
   readonly serviceResources?: readonly ResourceConfig[]
+  /** The current resources of all services and clones on this node. Left out for a clone. */
+  readonly nodeResources?: () => readonly ResourceConfig[]
   readonly runtimeDirectory: string
   /** QUORUMBEAT_CLUSTER, _NODE, _SITE, _SERVICE and _LEASE_FILE. */
   readonly environment: Readonly<Record<string, string>>

@@ -39,6 +39,8 @@ export interface Resource {
   readonly isScripted?: boolean
   /** The command of that monitor. */
   readonly monitorLine?: readonly string[]
+  /** Its monitor says `changing` during a start, so other findings are not worth the whole start timeout. */
+  readonly reportsTransitions?: boolean
   /** Replaces the start timeout of the configuration. */
   readonly startTimeout?: Millis | undefined
   /** Must not begin after the right has expired. Succeeds if the resource is already running. */
@@ -71,6 +73,8 @@ export interface Resource {
   precheck(): Promise<Obstacle | undefined>
   /** A problem that the last check of the running resource found, and that is no reason to stop it. */
   impairment?(): Obstacle | undefined
+  /** Why the stopped resource may not stay stopped, as of the last check. */
+  remark?(): string | undefined
   /** Called with each status of the node. */
   see?(status: NodeStatus): void
   /** Takes new values of the keys that have `liveSince`. Called after each change of the configuration. */
@@ -101,6 +105,8 @@ export interface MachineCheck {
   readonly enabled?: { readonly unit: string; readonly problem: string }
   /** One of `warnings`: a stop may take `time` ms, which is longer than `stop_timeout_ms`. */
   readonly slowStop?: { readonly time: number; readonly warning: string }
+  /** The same for a start and `start_timeout_ms`. */
+  readonly slowStart?: { readonly time: number; readonly warning: string }
   /** Omitted if the kind has no data directory, or if it could not be read. */
   readonly copy?: DataCopy
   /** Data that the cluster has not adopted yet. `conflict` is the problem if another node's `id` differs. */

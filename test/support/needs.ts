@@ -30,7 +30,7 @@ const corosyncPages = ["proxmox-page", "pcs-page", "qnetd-changes", "forced-quor
 
 const cutOvers = ["from-keepalived", "from-pacemaker"]
 
-const withContainers = ["readme", "readme-own-witness", "service-add", "recipes", ...cutOvers]
+const withContainers = ["readme", "readme-own-witness", "service-add", "debian-units", "recipes", ...cutOvers]
 
 const withCorosync = [
   "qnetd",
@@ -226,13 +226,27 @@ export const needs: readonly Need[] = [
   ]),
   program("patroni", "patroni", ["patroni-haproxy", "patroni-answers", "postgresql-from-patroni"]),
   program("etcd", "etcd-server", ["patroni-answers", "postgresql-from-patroni"]),
-  program("named", "bind9", ["two-sites-page", "chaos", "dns-name-server", "dns-sites", "ways"]),
+  program("named", "bind9", [
+    "debian-units",
+    "two-sites-page",
+    "chaos",
+    "dns-name-server",
+    "dns-sites",
+    "ways",
+  ]),
   program("nsupdate", "bind9-dnsutils", ["two-sites-page", "chaos", "dns-name-server", "dns-sites", "ways"]),
   program("unbound", "unbound", ["dns-sites", "ways"]),
   program("bird", "bird2", ["ways"]),
   program("strace", "strace", ["disk-faults"]),
   program("hcloud", "hcloud-cli", ["pointers"]),
-  program("haproxy", "haproxy", ["load-balancer", "patroni-haproxy", "haproxy", "haproxy-checks", "ways"]),
+  program("haproxy", "haproxy", [
+    "debian-units",
+    "load-balancer",
+    "patroni-haproxy",
+    "haproxy",
+    "haproxy-checks",
+    "ways",
+  ]),
   program("socat", "socat", [
     ...withLiveDemo,
     "witness-path",
@@ -265,7 +279,7 @@ export const needs: readonly Need[] = [
     tests: ["postgresql-slot-sync", "postgresql-upgrades"],
   },
   program("pgbackrest", "pgbackrest", ["postgresql-backups"]),
-  program("redis-server", "redis-server", ["redis"]),
+  program("redis-server", "redis-server", ["debian-units", "redis"]),
   program("cc", "gcc", ["adjusted-clocks"]),
   {
     what: "the headers of the C library",
@@ -344,7 +358,7 @@ export const needs: readonly Need[] = [
     "debian-package",
     ...corosyncPages,
   ]),
-  program("runlevel", "systemd-sysv", ["service-add", "recipes", ...cutOvers]),
+  program("runlevel", "systemd-sysv", ["debian-units", "service-add", "recipes", ...cutOvers]),
   program("systemd-nspawn", "systemd-container", [
     ...withContainers,
     "ansible",

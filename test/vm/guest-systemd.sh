@@ -43,18 +43,19 @@ command service stop unit
 await unit-stopped 20 is unit.service inactive
 
 systemctl start unit.service
+await start-by-hand-skipped 1 is unit.service inactive
+rm /etc/systemd/system/unit.service.d/zz-quorumbeat.conf
+systemctl daemon-reload
+systemctl start unit.service
 await started-by-hand 10 is unit.service active
 await hand-started-was-stopped 40 is unit.service inactive
 
 await left-active 30 is left.service active
 command service stop left
 await left-inactive 20 is left.service inactive
-say left-group "$(shows ControlGroup left.service)" "$(cat /sys/fs/cgroup/system.slice/left.service/cgroup.events)"
-await left-not-stopped 20 status_says "left .*failed"
-grep -o '"event":"service-stop-failed".*' /run/log | head -1
 say FAULT systemd
-for pid in $(cat /sys/fs/cgroup/system.slice/left.service/cgroup.procs); do kill -KILL "$pid"; done
 await left-stopped 30 status_says "left .*stopped"
+say left-processes "$(cat /sys/fs/cgroup/system.slice/left.service/cgroup.procs 2>/dev/null | wc -l)"
 
 kill -TERM $AGENT
 wait $AGENT

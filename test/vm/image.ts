@@ -129,7 +129,11 @@ export function fetchKernel(): void {
 }
 
 /** Downloads packages and unpacks them, if that was not done before. Returns the folder. Installs nothing. */
-export function fetchPackages(name: string, packages: readonly string[]): string {
+export function fetchPackages(
+  name: string,
+  packages: readonly string[],
+  form: "unpacked" | "packed" = "unpacked",
+): string {
   const folder = join(cache, name)
   if (existsSync(folder)) return folder
   const partial = `${folder}.new`
@@ -137,7 +141,8 @@ export function fetchPackages(name: string, packages: readonly string[]): string
   mkdirSync(partial, { recursive: true })
   aptGet("download", ...packages)
   for (const file of readdirSync(cache).filter((each) => each.endsWith(".deb"))) {
-    execFileSync("dpkg-deb", ["-x", join(cache, file), partial])
+    if (form === "packed") copyFileSync(join(cache, file), join(partial, file))
+    else execFileSync("dpkg-deb", ["-x", join(cache, file), partial])
     rmSync(join(cache, file))
   }
   renameSync(partial, folder)

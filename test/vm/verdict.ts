@@ -60,13 +60,13 @@ const systemdSteps = [
   "unit-restarted-with-a-new-epoch",
   "unit-active-again",
   "unit-stopped",
+  "start-by-hand-skipped",
   "started-by-hand",
   "hand-started-was-stopped",
   "left-active",
   "left-inactive",
-  "left-group .*populated 1",
-  "left-not-stopped",
   "left-stopped",
+  "left-processes 0",
   "left-in-order 0",
 ]
 

@@ -4,6 +4,9 @@ import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
+import { unitNames } from "../../resources/systemd/group.ts"
+import { resolveAlias } from "../../resources/systemd/systemctl.ts"
 import { agentOption } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
@@ -100,7 +103,7 @@ async function add(name: string, asked: Asked): Promise<number> {
     await refuseUsedAddresses(active, plan.next, runtimeDirectory)
     throw notAdded(name, found, asked)
   }
-  const parts = partsOf(name, asked, active)
+  const parts = partsOf(name, { ...asked, unit: await fullNames(asked.unit, active) }, active)
   let plan = planOf(parts)
   refuseUsedParts(active, plan.service)
   if (existing === undefined && !asked.force)
@@ -109,7 +112,7 @@ async function add(name: string, asked: Asked): Promise<number> {
     refuseDatabases(name, asked.unit)
   if (asked.unit.length > 0) {
     // A mistyped unit is found before the question.
-    const timed = withStopTimeouts(parts, existing ? stopTimeoutsOf(existing) : slowStops(await check(plan)))
+    const timed = withTimeouts(parts, existing ? [] : await check(plan), existing)
     plan = await fenced((keys) => planOf({ ...timed, keys: { ...timed.keys, ...keys } }), asked, existing)
   }
   if (existing !== undefined && !isSameData(existing, plan.service))
@@ -198,7 +201,7 @@ function partsOf(
   const units = unit.map((each, index) => ({
     kind: "systemd",
     name: unit.length === 1 ? "unit" : `unit-${index + 1}`,
-    unit: unitTypes.test(each) ? each : `${each}.service`,
+    unit: each,
   }))
   const database =
     postgresql === undefined
@@ -211,44 +214,54 @@ function partsOf(
   }
 }
 
+/** The configuration gets no alias, because disabling the unit removes that name. */
+async function fullNames(units: readonly string[], { services }: ClusterConfig): Promise<string[]> {
+  const managed = services.flatMap(({ resources }) => unitNames(resources))
+  const names = new Set<string>()
+  for (const unit of units) {
+    const given = unitTypes.test(unit) ? unit : `${unit}.service`
+    const name = await waitingFor(`systemd to show ${given}`, () => resolveAlias(given, managed))
+    if (name !== given) print(`note: ${given} is an alias of ${name}`)
+    names.add(name)
+  }
+  return [...names]
+}
+
 /** Other dots belong to the name, as in `php8.2-fpm`. */
 const unitTypes = /\.(service|socket|target|mount|automount|swap|timer|path|slice|scope|device)$/
 
-/** In ms. After `TimeoutStopSec`, systemd still has to kill the unit's processes. */
+/** In ms. After its own timeout, systemd still has to kill the unit's processes. */
 const killTime = 10_000
 
-/** `stop_timeout_ms` by resource, so that the cluster waits as long as systemd does on any node. */
-function slowStops(findings: readonly NodeFindings[]): ReadonlyMap<string, number> {
-  const stops = findings
-    .flatMap(({ answer }) => (answer.kind === "ok" ? answer.value : []))
-    .flatMap(({ slowStop }) => slowStop ?? [])
-    .toSorted((a, b) => a.time - b.time)
-  return new Map(
-    stops.map(({ resource, time }) => [
-      resource,
-      Math.min(Math.ceil(time) + killTime, bounds.resourceTimeout),
-    ]),
-  )
-}
-
-function stopTimeoutsOf({ resources }: ServiceConfig): ReadonlyMap<string, number> {
-  return new Map(resources.map(({ name, stopTimeout }) => [name, stopTimeout]))
-}
-
-function withStopTimeouts(parts: NewService, timeouts: ReadonlyMap<string, number>): NewService {
-  const resources = parts.resources.map((each) => ({
-    ...each,
-    stop_timeout_ms: timeouts.get(String(each.name)),
-  }))
+/** The cluster waits as long as systemd does on any node. An existing service keeps its timeouts. */
+function withTimeouts(
+  parts: NewService,
+  findings: readonly NodeFindings[],
+  existing: ServiceConfig | undefined,
+): NewService {
+  const found = findings.flatMap(({ answer }) => (answer.kind === "ok" ? answer.value : []))
+  const resources = parts.resources.map((each) => {
+    const kept = existing?.resources.find(({ name }) => name === each.name)
+    const longest = (key: "slowStart" | "slowStop"): number | undefined => {
+      const times = found.flatMap(({ [key]: slow }) =>
+        slow && slow.resource === each.name ? [slow.time] : [],
+      )
+      if (times.length === 0) return undefined
+      return Math.min(Math.ceil(Math.max(...times)) + killTime, bounds.resourceTimeout)
+    }
+    return {
+      ...each,
+      stop_timeout_ms: kept?.stopTimeout ?? longest("slowStop"),
+      start_timeout_ms: kept?.startTimeout ?? longest("slowStart"),
+    }
+  })
   return { ...parts, resources }
 }
 
 /** Two services with one unit would stop it for each other. */
 function refuseUsedParts({ services, clones = [] }: ClusterConfig, added: ServiceConfig): void {
-  const unitsOf = ({ resources }: Pick<ServiceConfig, "resources">): readonly unknown[] =>
-    resources.flatMap((resource) => ("unit" in resource ? [resource.unit] : []))
   for (const other of [...services, ...clones]) {
-    const unit = unitsOf(other).find((each) => unitsOf(added).includes(each))
+    const unit = unitNames(other.resources).find((each) => unitNames(added.resources).includes(each))
     if (other.name !== added.name && unit !== undefined)
       throw usageFailure(`${unit} already belongs to service ${other.name}`)
   }

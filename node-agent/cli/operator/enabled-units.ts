@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import { reasonOf } from "../../../protocol/result.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { disableUnit } from "../../resources/systemd/driver.ts"
+import { disableUnit } from "../../resources/systemd/systemctl.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -40,7 +40,7 @@ export async function mayDisable(enabled: readonly EnabledUnit[], yes: boolean):
   const fact = `systemd starts ${listed(enabled)} at boot, without asking the cluster`
   if (!hasTerminal()) throw usageFailure(`${fact}; add --yes to disable that`)
   const isAgreed = /^(y|yes|)$/i.test(await onTerminal((ask) => ask(`${fact}. Disable that? [Y/n] `)))
-  if (!isAgreed) print("warning: after a reboot, two nodes run the unit until the agent has stopped one")
+  if (!isAgreed) print("warning: after a reboot in maintenance mode, two nodes run the unit")
   return isAgreed
 }
 

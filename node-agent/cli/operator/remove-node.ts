@@ -11,6 +11,8 @@ import type { NodeStatus } from "../../core/status.ts"
 import { notIdle } from "../../host/control/history/answers.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
 import { kinds } from "../../resources/kinds.ts"
+import { unitNames } from "../../resources/systemd/group.ts"
+import { guardRemoval } from "../../resources/systemd/guards.ts"
 import { agentOption, commandAgent, Refusal } from "../agent-client.ts"
 import { exitStatus, print, usageFailure } from "../command.ts"
 import { action } from "../command-line/description.ts"
@@ -300,13 +302,14 @@ async function confirmOff({ name }: NodeConfig): Promise<void> {
 }
 
 function lastWords(
-  { name: cluster, clones = [] }: ClusterConfig,
+  { name: cluster, services, clones = [] }: ClusterConfig,
   { id, name }: NodeConfig,
 ): readonly string[] {
   const own = clones.filter(({ nodes }) => nodes.includes(id)).map((clone) => clone.name)
   return [
     `${name} is no longer a node of cluster ${cluster}. On its machine, run:\n`,
     "  systemctl disable --now quorumbeat",
+    ...(services.some(({ resources }) => unitNames(resources).length > 0) ? [`  ${guardRemoval}`] : []),
     "  rm -r /etc/quorumbeat/* /var/lib/quorumbeat/*\n",
     ...(own.length === 0
       ? []

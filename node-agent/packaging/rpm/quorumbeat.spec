@@ -42,3 +42,9 @@ if [ "$1" -eq 0 ]; then
   fi
   if command -v systemctl >/dev/null; then systemctl --quiet --no-reload disable quorumbeat.service || true; fi
 fi
+
+# In a downgrade, the older program is already installed. Before 0.4.0 it would never remove the agent's drop-ins.
+if [ "$1" -eq 0 ] || /usr/bin/quorumbeat --version | grep -Eq '^(quorumbeat )?0\.[0-3]\.'; then
+  find /etc/systemd/system /run/systemd/system -maxdepth 2 -name zz-quorumbeat.conf -delete 2>/dev/null || true
+  if [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi
+fi

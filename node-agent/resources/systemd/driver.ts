@@ -1,21 +1,21 @@
 /**
- * A resource that is a systemd unit. `systemctl start` and `stop` return when their job is done, and a stop
- * cancels a running start.
- *
- * With `KillMode=process` or `none`, a unit is "inactive" while some of its processes still run. The unit is
- * therefore treated as stopped only when its control group is empty too.
+ * A resource that is a systemd unit, with its members and triggers (SPEC SU). Their state decides
+ * whether a start or stop has succeeded. The exit status of systemctl is 0 for a skipped start, and is not 0
+ * if systemd re-executes itself during a job.
  *
  * systemd starts the unit, so the unit does not inherit variables. It reads them, including the epoch, from
  * the file `<runtime dir>/<service>.env` with `EnvironmentFile=`.
  */
-import { readFileSync } from "node:fs"
-import { join } from "node:path"
+import { existsSync, readFileSync, writeFileSync } from "node:fs"
+import { dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { after, millis } from "../../../protocol/units.ts"
+import { reasonOf } from "../../../protocol/result.ts"
+import { type AdjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
-import { replaceFileNow } from "../../host/files/replace.ts"
+import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
-import { ask, outputOf } from "../../host/programs/query.ts"
+import { sendSignal } from "../../host/programs/processes.ts"
+import { outputOf } from "../../host/programs/query.ts"
 import type { DriverContext, Question, Right } from "../context.ts"
 import { canRun } from "../interpreter.ts"
 import {
@@ -27,42 +27,32 @@ import {
   neverStarted,
   type Resource,
 } from "../resource.ts"
+import { checkUnit } from "./check.ts"
+import { processesOf } from "./control-group.ts"
 import type { SystemdResource as SystemdConfig } from "./description.ts"
-import { countRestarts, noRestarts, type Restarts, restartsMax } from "./restarts.ts"
 import {
-  checkedOfStarters,
-  checkedProperties,
-  checkUnit,
-  readProperties,
-  startersOf,
-  type UnitProperties,
-} from "./unit-properties.ts"
-
-const systemctl = "/usr/bin/systemctl"
+  findingOnOwner,
+  findingOnStandby,
+  isInactive,
+  type Processes,
+  remainsOf,
+  watchedMembers,
+} from "./findings.ts"
+import { readGroup, type UnitGroup, unitsOf } from "./group.ts"
+import { isGuardedAtBoot, revocationPath } from "./guards.ts"
+import { countRestarts, noRestarts, type Restarts, restartsMax } from "./restarts.ts"
+import { linesOf, listed, type Systemctl, systemctl, systemctlPath, type Unit } from "./systemctl.ts"
 
 export const systemdDriver: Driver<SystemdConfig> = {
   create: (config, context) => new SystemdResource(config, context),
-  async checkMachine(config) {
-    if (!canRun(systemctl)) return { problems: [`${systemctl} cannot be run`], warnings: [] }
-    const properties = readProperties(await show(checkedProperties, [config.unit]))
-    const starters = startersOf(properties)
-    // `systemctl show` without a unit would describe systemd itself.
-    const shown = starters.length === 0 ? "" : await show(checkedOfStarters, starters)
-    return checkUnit(config, properties, shown.split("\n\n").map(readProperties))
+  async checkMachine(config, _service, { services, clones = [] }) {
+    if (!canRun(systemctlPath)) return { problems: [`${systemctlPath} cannot be run`], warnings: [] }
+    return await checkUnit(
+      systemctl,
+      config,
+      [...services, ...clones].flatMap(({ resources }) => resources),
+    )
   },
-}
-
-/** systemd no longer starts the unit at boot. A running unit keeps running. */
-export async function disableUnit(unit: string): Promise<void> {
-  outputOf(await ask({ program: [systemctl, "disable", "--", unit], timeLimit: millis(12_000) }))
-}
-
-/** An empty line separates the units. Returns an empty text if systemd does not answer. */
-function show(properties: readonly string[], units: readonly string[]): Promise<string> {
-  const program = [systemctl, "show", `--property=${properties.join(",")}`, "--", ...units]
-  return ask({ program, timeLimit: millis(10_000) })
-    .then(outputOf)
-    .catch(() => "")
 }
 
 /** Exit status of `systemctl stop` for a unit that systemd does not know. Such a unit does not run. */
@@ -71,8 +61,10 @@ const noUnitStatus = 5
 /** Values of LoadState for units that systemd does not start. */
 const unusable: readonly string[] = ["not-found", "masked", "bad-setting", "error"]
 
-/** Time in ms between two polls of a unit that is starting. */
+/** Time in ms between two polls of a unit that is starting or stopping. */
 const changePoll = 200
+/** Polls fail for a moment while systemd re-executes itself. */
+const unansweredMax = 5
 
 /** Paths of systemd. Tests override them. */
 export interface SystemdPlaces {
@@ -81,81 +73,135 @@ export interface SystemdPlaces {
   readonly controlGroups: string
 }
 
-const places: SystemdPlaces = { systemctl, controlGroups: "/sys/fs/cgroup" }
+const places: SystemdPlaces = { systemctl: systemctlPath, controlGroups: "/sys/fs/cgroup" }
 
 export class SystemdResource implements Resource {
   readonly config: SystemdConfig
+  readonly reportsTransitions = true
   readonly #context: DriverContext
   readonly #places: SystemdPlaces
+  readonly #revocation: string
+  /** Lists the units whose start left a daemon, also for the next control process. */
+  readonly #daemons: string
   /** `undefined` after a stop: a unit that is then started by hand is running, however often it restarts. */
   #restarts: Restarts | undefined = noRestarts
   /** As systemd last showed it. */
-  #loadState = ""
+  #group: UnitGroup | undefined
+  /** The condition for which systemd skipped the last start, as long as it fails. */
+  #unmet: string | undefined
+  readonly #processes: Processes = {
+    exist: (unit) => processesOf(unit, this.#places.controlGroups).length > 0,
+    areExpected: ({ Id }) =>
+      existsSync(this.#daemons) && readFileSync(this.#daemons, "utf8").split("\n").includes(Id),
+  }
 
   constructor(config: SystemdConfig, context: DriverContext, at = places) {
     this.config = config
     this.#context = context
     this.#places = at
+    this.#revocation = revocationPath(context.runtimeDirectory, context.service, config.name)
+    this.#daemons = join(context.runtimeDirectory, `${context.service}~${config.name}.daemons`)
   }
 
   async start(right: Right, signal: AbortSignal): Promise<void> {
+    const deadline = after(monotonicNow(), this.config.startTimeout)
     this.#writeVariables(right.epoch)
     this.#restarts = noRestarts
-    const status = await this.#context.run({
-      ...this.#job("start", right.epoch),
-      action: "start",
-      right,
+    this.#unmet = undefined
+    // This also resets the start limit. It fails for a unit that is not loaded, which has nothing to reset.
+    await failureOf(this.#systemctl(signal)("reset-failed", "--", ...this.#names))
+    for (const path of [this.#revocation, this.#daemons]) removeQuietly(path)
+    // The unit may rely on an enabled socket, which its guard or the last stop has kept inactive.
+    const enabled = this.#group?.triggers.filter(({ UnitFileState }) => UnitFileState === "enabled") ?? []
+    const job = this.#job("start", right.epoch, ["--", ...enabled.map(({ Id }) => Id), this.config.unit])
+    const status = await this.#context.run({ ...job, action: "start", right, signal })
+    const finding = await settled(
+      () => this.#read(signal).then((group) => this.#judge(group)),
+      deadline,
       signal,
-    })
-    if (status !== 0 && !(await this.#comesUp(signal))) throw new Error(`systemctl: exit status ${status}`)
+    )
+    if (finding.kind === "running") return this.#noteDaemons()
+    if (finding.kind !== "stopped") throw new Error(finding.reason)
+    const main = this.#group?.main
+    if (main?.ActiveState === "failed") throw new Error(`the unit has failed with result ${main.Result}`)
+    this.#unmet = await this.#unmetCondition()
+    const reason =
+      status === 0 ? "systemd skipped the unit, or it has exited" : `systemctl: exit status ${status}`
+    throw new Error(this.#unmet ?? reason)
   }
 
-  /** When systemd re-executes itself, systemctl loses its connection and fails, but the start continues. */
-  async #comesUp(signal: AbortSignal): Promise<boolean> {
-    const until = after(monotonicNow(), this.config.startTimeout)
-    for (;;) {
-      const { kind } = await this.monitor().catch(failedCheck)
-      if (signal.aborted) return false
-      if (kind !== "changing" || monotonicNow() >= until) return kind === "running"
-      await sleep(changePoll)
-    }
-  }
-
-  /** The unit's state decides whether the stop succeeded, not the exit status of systemctl. */
   async stop(epoch: string): Promise<void> {
+    const deadline = after(monotonicNow(), this.config.stopTimeout)
     this.#restarts = undefined
-    const stopped = this.#context.run({ ...this.#job("stop", epoch), action: "stop" }).then((status) => {
-      if (status !== 0 && status !== noUnitStatus) throw new Error(`systemctl: exit status ${status}`)
-    })
-    const reason = await failureOf(stopped)
-    const finding = await this.monitor().catch(failedCheck)
-    if (finding.kind === "stopped") return
-    throw new Error(reason ?? (finding.kind === "running" ? "the unit is active again" : finding.reason))
+    try {
+      writeFileSync(this.#revocation, "")
+    } catch (cause) {
+      this.#context.log(`the unit can be started until the whole service has stopped: ${reasonOf(cause)}`)
+    }
+    const stopped = new Set<string>()
+    let reason: string | undefined
+    const remains = async (): Promise<Finding> => remainsOf(await this.#read(), this.#processes)
+    let finding: Finding
+    // The group may have grown since the last check.
+    do {
+      // systemctl waits only for the units that it names.
+      const names = new Set([...this.#names, ...listed(this.#units, "ConsistsOf")])
+      for (const name of names) stopped.add(name)
+      const job = this.#job("stop", epoch, ["--job-mode=replace-irreversibly", "--", ...names])
+      reason = await this.#context
+        .run({ ...job, action: "stop" })
+        .then(
+          (status) =>
+            status === 0 || status === noUnitStatus ? undefined : `systemctl: exit status ${status}`,
+          reasonOf,
+        )
+      finding = await settled(remains, deadline)
+      if (finding.kind === "stopped") return
+    } while (this.#names.some((name) => !stopped.has(name)) && monotonicNow() < deadline)
+    await this.#endProcesses(deadline)
+    finding = await remains().catch(failedCheck)
+    if ("reason" in finding) throw new Error(reason ?? finding.reason)
   }
 
-  async monitor(epoch = neverStarted, signal?: AbortSignal): Promise<Finding> {
-    const shown = this.#show("ActiveState,ControlGroup,Slice,NRestarts,LoadState", signal)
-    return this.#judge(await shown.catch(failedIn("monitor")), epoch)
+  async monitor(_epoch = neverStarted, signal?: AbortSignal): Promise<Finding> {
+    const group = await this.#read(signal)
+    if (this.#unmet !== undefined) this.#unmet = await this.#unmetCondition()
+    const isStandby = this.#context.clone === undefined && this.#context.isActivated?.() === false
+    return isStandby ? findingOnStandby(group, this.#processes) : this.#judge(group)
   }
 
   async obstacle(): Promise<Obstacle | undefined> {
-    this.#loadState = ""
     // If systemd does not answer, the check of the resource reports that.
-    if (canRun(this.#places.systemctl)) await this.#show("LoadState").catch(() => undefined)
+    if (canRun(this.#places.systemctl)) await failureOf(this.#read())
+    if (this.#unmet !== undefined) this.#unmet = await this.#unmetCondition()
     return await this.precheck()
   }
 
   async precheck(): Promise<Obstacle | undefined> {
     if (!canRun(this.#places.systemctl))
       return { cause: "no-program", detail: `${this.#places.systemctl} cannot be run` }
-    const state = this.#loadState
-    return unusable.includes(state)
-      ? { cause: "no-program", detail: `systemd cannot start ${this.config.unit}: ${state}` }
-      : undefined
+    const why = unusable.find((state) => state === this.#group?.main.LoadState) ?? this.#unmet
+    return why === undefined
+      ? undefined
+      : { cause: "no-program", detail: `systemd cannot start ${this.config.unit}: ${why}` }
   }
 
-  #job(verb: "start" | "stop", epoch: string): Question {
-    const program = [this.#places.systemctl, verb, "--", this.config.unit]
+  remark(): string | undefined {
+    const main = this.#group?.main
+    if (main?.UnitFileState !== "enabled" || isGuardedAtBoot(main)) return undefined
+    return `${main.Id} is enabled, and would start at boot`
+  }
+
+  get #units(): readonly Unit[] {
+    return this.#group === undefined ? [] : unitsOf(this.#group)
+  }
+
+  get #names(): readonly string[] {
+    return this.#group === undefined ? [this.config.unit] : this.#units.map(({ Id }) => Id)
+  }
+
+  #job(verb: "start" | "stop", epoch: string, words: readonly string[]): Question {
+    const program = [this.#places.systemctl, verb, ...words]
     return {
       verb,
       program,
@@ -164,20 +210,34 @@ export class SystemdResource implements Resource {
     }
   }
 
-  async #show(properties: string, signal?: AbortSignal): Promise<UnitProperties> {
-    const { unit, monitorTimeout: timeLimit } = this.config
-    const program = [this.#places.systemctl, "show", `--property=${properties}`, "--", unit]
-    const answer = await this.#context.ask({ verb: "monitor", program, timeLimit, signal })
-    const shown = readProperties(outputOf(answer))
-    this.#loadState = shown.get("LoadState") ?? ""
-    return shown
+  /** Its calls share one monitor timeout. */
+  #systemctl(signal?: AbortSignal): Systemctl {
+    const since = monotonicNow()
+    return async (...words) => {
+      const timeLimit = millis(
+        Math.max(1, Math.ceil(this.config.monitorTimeout - elapsed(since, monotonicNow()))),
+      )
+      const program = [this.#places.systemctl, ...words]
+      return outputOf(await this.#context.ask({ verb: "monitor", program, timeLimit, signal }))
+    }
   }
 
-  #judge(properties: UnitProperties, epoch: string): Finding {
-    const finding = this.#findingOf(properties)
+  async #read(signal?: AbortSignal): Promise<UnitGroup> {
+    const { serviceResources = [], nodeResources } = this.#context
+    const resources = [...serviceResources, ...(nodeResources?.() ?? [])]
+    this.#group = await readGroup(this.#systemctl(signal), this.config.unit, resources).catch(
+      failedIn("monitor"),
+    )
+    return this.#group
+  }
+
+  #judge(group: UnitGroup): Finding {
+    const finding = findingOnOwner(group, this.#processes)
     const isUp = finding.kind === "running" || finding.kind === "changing"
-    if (!isUp || this.#restarts === undefined || epoch === neverStarted) return finding
-    const count = Number(properties.get("NRestarts") ?? 0)
+    if (!isUp || this.#restarts === undefined || this.#context.clone !== undefined) return finding
+    const count = Math.max(
+      ...[group.main, ...watchedMembers(group)].map(({ NRestarts }) => Number(NRestarts)),
+    )
     this.#restarts = countRestarts(this.#restarts, count, monotonicNow())
     const { inARow } = this.#restarts
     return inARow < restartsMax
@@ -185,27 +245,45 @@ export class SystemdResource implements Resource {
       : { kind: "failed", reason: `monitor: systemd had to restart the unit ${inARow} times in a row` }
   }
 
+  /** With the excluded types, the process may be a job that has not finished yet. */
+  #noteDaemons(): void {
+    const daemons = this.#units
+      .filter(({ RemainAfterExit, Type }) => RemainAfterExit === "yes" && !/^(simple|exec|idle)$/.test(Type))
+      .filter(this.#processes.exist)
+    if (daemons.length > 0) writeFileSync(this.#daemons, daemons.map(({ Id }) => Id).join("\n"))
+  }
+
+  /** Ends what `KillMode=process` or `none` has left. SIGKILL follows after half of the remaining time. */
+  async #endProcesses(deadline: AdjustedInstant): Promise<void> {
+    const units = this.#units
+    if (!units.every(isInactive)) return
+    const left = (of: readonly Unit[]): readonly number[] =>
+      of.flatMap((unit) => processesOf(unit, this.#places.controlGroups)).filter((pid) => pid > 1)
+    const killAt = after(monotonicNow(), millis(Math.max(0, elapsed(monotonicNow(), deadline)) / 2))
+    const pids = left(units)
+    if (pids.length > 0) this.#context.log(`ending the processes that the unit has left: ${pids.join(", ")}`)
+    for (const pid of pids) sendSignal(pid, "SIGTERM")
+    while (left(units).length > 0 && monotonicNow() < deadline) {
+      if (monotonicNow() >= killAt)
+        for (const pid of left(units.filter(({ SendSIGKILL }) => SendSIGKILL !== "no")))
+          sendSignal(pid, "SIGKILL")
+      await sleep(changePoll)
+    }
+  }
+
   /**
-   * Maps ActiveState of org.freedesktop.systemd1. A unit in transition is neither running nor stopped.
+   * systemd forgets why it skipped a unit, and tests conditions only at a start. Left out are those that
+   * cannot be tested alone: with specifiers, alternatives, or the agent's own files.
    */
-  #findingOf(properties: UnitProperties): Finding {
-    const state = properties.get("ActiveState") ?? ""
-    if (state === "active" || state === "reloading" || state === "refreshing") return { kind: "running" }
-    if (state === "activating" || state === "deactivating")
-      return { kind: "changing", reason: `monitor: the unit is ${state}` }
-    if (state !== "inactive" && state !== "failed")
-      return { kind: "failed", reason: `monitor: the unit is ${state}` }
-    const named = properties.get("ControlGroup") ?? ""
-    // systemd may have forgotten a unit whose control group still exists.
-    const group = named === "" ? join(sliceFolder(properties.get("Slice") ?? ""), this.config.unit) : named
-    // With cgroup v1, systemd mounts the v2 hierarchy in a subdirectory.
-    const folders = [group, join("unified", group)].map((each) => join(this.#places.controlGroups, each))
-    return folders.some(isPopulated)
-      ? {
-          kind: "failed",
-          reason: `the unit is ${state}, but some of its processes still run; check its KillMode`,
-        }
-      : { kind: "stopped" }
+  async #unmetCondition(): Promise<string | undefined> {
+    const conditions = (await linesOf(this.#systemctl(), this.config.unit)).filter(
+      (line) => /^(Condition|Assert)\w+=[^%|]*$/.test(line) && !line.includes(this.#context.runtimeDirectory),
+    )
+    if (conditions.length === 0) return undefined
+    const program = [join(dirname(this.#places.systemctl), "systemd-analyze"), "condition", ...conditions]
+    const question = { verb: "monitor", program, timeLimit: this.config.monitorTimeout }
+    const answer = await this.#context.ask(question).catch(() => undefined)
+    return answer?.stderr.match(/(Condition|Assert)\w+=.* failed/)?.[0]
   }
 
   #writeVariables(epoch: string): void {
@@ -217,19 +295,18 @@ export class SystemdResource implements Resource {
   }
 }
 
-/** systemd.slice(5): `a-b.slice` is inside `a.slice`. */
-function sliceFolder(slice: string): string {
-  const words = slice.replace(/\.slice$/, "").split("-")
-  return words.map((_, index) => `${words.slice(0, index + 1).join("-")}.slice`).join("/")
-}
-
-/** cgroups(7): `populated` includes child groups. */
-function isPopulated(folder: string): boolean {
-  try {
-    return /^populated 1$/m.test(readFileSync(join(folder, "cgroup.events"), "utf8"))
-  } catch {
-    // The group does not exist, so it has no processes.
-    return false
+/** Repeats a check while systemd is at work or does not answer. */
+async function settled(
+  check: () => Promise<Finding>,
+  deadline: AdjustedInstant,
+  signal?: AbortSignal,
+): Promise<Finding> {
+  for (let unanswered = 0; ; await sleep(changePoll)) {
+    const finding = await check().catch((cause): Finding => {
+      unanswered += 1
+      return { kind: unanswered < unansweredMax ? "changing" : "failed", reason: reasonOf(cause) }
+    })
+    if (finding.kind !== "changing" || signal?.aborted || monotonicNow() >= deadline) return finding
   }
 }
 

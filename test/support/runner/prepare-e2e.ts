@@ -7,6 +7,7 @@ import { spawnSync } from "node:child_process"
 import { existsSync } from "node:fs"
 import { fetchKernel, fetchPackages, isKernelThere } from "../../vm/image.ts"
 import { builtProgram, createWorkplace } from "../cluster/workplace.ts"
+import { fetchDaemons } from "../containers/daemon-packages.ts"
 import { missingFor, type Need, needs } from "../needs.ts"
 import { completeNpmCache } from "./npm-cache.ts"
 
@@ -16,6 +17,7 @@ export async function setup(): Promise<void> {
   if (missingFor("watchdog").length === 0 && !isKernelThere()) fetchKernel()
   // Installed, it would start libvirt at this machine's next boot.
   if (missingFor("recipes").length === 0) fetchPackages("libvirt-daemon-system", ["libvirt-daemon-system"])
+  if (missingFor("debian-units").length === 0) fetchDaemons()
   completeNpmCache()
   process.env[builtProgram] = (await createWorkplace("program")).program
 }

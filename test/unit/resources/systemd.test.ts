@@ -1,120 +1,236 @@
-// systemctl and the control group are stand-ins. The virtual machine of test/vm has the real ones.
+// systemctl and the control group are mocks. test/e2e/installation/debian-units.long.test.ts has the real ones.
 
-import { mkdirSync, writeFileSync } from "node:fs"
+import { spawn } from "node:child_process"
+import { once } from "node:events"
+import { existsSync, mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, onTestFinished } from "vitest"
+import type { DriverContext } from "../../../node-agent/resources/context.ts"
 import { failureOf } from "../../../node-agent/resources/resource.ts"
 import { SystemdResource } from "../../../node-agent/resources/systemd/driver.ts"
+import type { Unit } from "../../../node-agent/resources/systemd/systemctl.ts"
 import { millis } from "../../../protocol/units.ts"
 import { contextOf, rightOf, signal } from "../../support/driver-context.ts"
+import { type ShownUnits, showing } from "../../support/drivers/shown-units.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
 
-/**
- * Its systemctl prints `shown`, or what `shows` sets later, and `stop` exits with `stopStatus`. The control group reports `populated`.
- */
-function unit(
-  shown: Readonly<Record<string, string>>,
-  populated?: boolean,
-  { stopStatus = 0, mounted = "cgroup" }: { readonly stopStatus?: number; readonly mounted?: string } = {},
-) {
+const limit = millis(400)
+const limits = { startTimeout: limit, stopTimeout: limit, monitorTimeout: limit, monitorInterval: limit }
+const configOf = (unit: string) => ({ kind: "systemd", name: "db", unit, ...limits })
+
+/** The resource is the first of `units`. Jobs exit with `status`. */
+function machineWith(units: ShownUnits, { status = 0, mounted = "", stopTimeout = limit } = {}) {
   const directory = temporaryDirectory()
+  const state = { units, isOwner: true, calls: [] as string[], condition: "" }
+  const context: DriverContext = {
+    ...contextOf(directory, {
+      isActivated: () => state.isOwner,
+      nodeResources: () => [configOf("other.service")],
+    }),
+    async run({ program }) {
+      state.calls.push(
+        program
+          .slice(1)
+          .filter((word) => !word.startsWith("--"))
+          .join(" "),
+      )
+      return status
+    },
+    async ask({ program: [, verb = "", ...words] }) {
+      if (verb === "reset-failed") state.calls.push(verb)
+      const stdout = verb === "cat" ? state.condition : await showing(state.units)(...words)
+      return { status: 0, stdout, stderr: verb === "condition" ? `test.service: ${words[0]} failed.` : "" }
+    },
+  }
+  const config = { ...configOf(Object.keys(units)[0] ?? ""), stopTimeout }
+  const create = () =>
+    new SystemdResource(config, context, { systemctl: "/bin/true", controlGroups: directory })
   const group = join(directory, mounted, "system.slice/db.service")
   mkdirSync(group, { recursive: true })
-  if (populated !== undefined)
-    writeFileSync(join(group, "cgroup.events"), `populated ${populated ? 1 : 0}\nfrozen 0\n`)
-  const shows = (properties: Readonly<Record<string, string>>): void => {
-    const lines = Object.entries(properties).map(([name, value]) => `${name}=${value}\n`)
-    writeFileSync(join(directory, "shown"), lines.join(""))
-  }
-  shows(shown)
-  const systemctl = join(directory, "systemctl")
-  const script = `#!/bin/sh\ncase $1 in\nshow) cat ${directory}/shown ;;\nstop) exit ${stopStatus} ;;\nesac\n`
-  writeFileSync(systemctl, script, { mode: 0o755 })
-  const limits = {
-    startTimeout: millis(5_000),
-    stopTimeout: millis(5_000),
-    monitorTimeout: millis(5_000),
-    monitorInterval: millis(60_000),
-  }
-  const resource = new SystemdResource(
-    { kind: "systemd", name: "db", unit: "db.service", ...limits },
-    contextOf(directory),
-    { systemctl, controlGroups: join(directory, "cgroup") },
-  )
-  return Object.assign(resource, { shows })
+  /** The PID 0 is in another namespace, and gets no signal. */
+  const hasProcesses = (...pids: readonly unknown[]) =>
+    writeFileSync(join(group, "cgroup.procs"), pids.join("\n"))
+  const resource = create()
+  const start = () => failureOf(resource.start(rightOf("1.2.3"), signal))
+  return Object.assign(state, { resource, create, hasProcesses, start, directory })
 }
 
-const inactive = { ActiveState: "inactive", ControlGroup: "/system.slice/db.service", Slice: "system.slice" }
-const forgotten = { ...inactive, ControlGroup: "" }
-const stillRuns = "the unit is inactive, but some of its processes still run; check its KillMode"
+const db = (unit: Partial<Unit> = {}): ShownUnits => ({ "db.service": { Slice: "system.slice", ...unit } })
+const active = { ActiveState: "active" }
+const target = { ...active, Wants: "db.service" }
+const stillRuns = "the unit is inactive, but some of its processes still run"
 
-describe("[H7] a unit", () => {
-  it("that is inactive but has processes left, with control groups of version 1", async () => {
-    const resource = unit(inactive, true, { mounted: "cgroup/unified" })
-    expect(await resource.monitor()).toEqual({ kind: "failed", reason: stillRuns })
+it.each<[string, ShownUnits, string, string]>([
+  ["an active unit", db(active), "running", "running"],
+  ["a reloading unit", db({ ActiveState: "reloading" }), "running", "running"],
+  ["a starting unit", db({ ActiveState: "activating" }), "changing", "running"],
+  ["a stopping unit", db({ ActiveState: "deactivating" }), "changing", "changing"],
+  ["an inactive unit", db(), "stopped", "stopped"],
+  ["a failed unit", db({ ActiveState: "failed" }), "stopped", "stopped"],
+  ["a queued start", db({ Job: "7" }), "changing", "running"],
+  [
+    "a queued start with a guard",
+    db({ Job: "7", DropInPaths: "/x/zz-quorumbeat.conf" }),
+    "changing",
+    "stopped",
+  ],
+  [
+    "a socket that still listens",
+    { ...db({ TriggeredBy: "db.socket" }), "db.socket": active },
+    "failed",
+    "failed",
+  ],
+  ["a target with its member", { "a.target": target, ...db(active) }, "running", "running"],
+  ["a target without its member", { "a.target": target }, "failed", "running"],
+  [
+    "a member without its target",
+    { "a.target": { Wants: "db.service" }, ...db(active) },
+    "failed",
+    "running",
+  ],
+  [
+    "a target whose job is done",
+    { "a.target": target, ...db({ Type: "oneshot", RemainAfterExit: "no" }) },
+    "running",
+    "running",
+  ],
+  [
+    "a wrapper without its member",
+    { "a.service": { ...target, SubState: "exited", ConsistsOf: "db.service" } },
+    "failed",
+    "running",
+  ],
+  [
+    "a daemon without its helper",
+    { "a.service": { ...target, ConsistsOf: "db.service" } },
+    "running",
+    "running",
+  ],
+  ["a timer between its jobs", { "a.timer": { ...active, Triggers: "db.service" } }, "running", "running"],
+  ["a job without its timer", { "a.timer": { Triggers: "db.service" }, ...db(active) }, "failed", "running"],
+])("[SU2] [SU3] %s, on the owner and on a standby", async (_, units, onOwner, onStandby) => {
+  const machine = machineWith(units)
+  expect((await machine.resource.monitor()).kind).toBe(onOwner)
+  machine.isOwner = false
+  expect((await machine.resource.monitor()).kind).toBe(onStandby)
+})
+
+describe("[H7] [SU2] a unit has failed", () => {
+  it.each(["", "unified", "systemd"])(
+    "if it is inactive with processes in the hierarchy '%s'",
+    async (mounted) => {
+      for (const ControlGroup of ["", "/system.slice/db.service"]) {
+        const { resource, hasProcesses } = machineWith(db({ ControlGroup }), { mounted })
+        hasProcesses(0)
+        expect(await resource.monitor()).toEqual({ kind: "failed", reason: stillRuns })
+      }
+    },
+  )
+
+  it("if the daemon that its start left is gone, also for the next control process", async () => {
+    const machine = machineWith(
+      db({ ...active, SubState: "exited", Type: "oneshot", RemainAfterExit: "yes" }),
+    )
+    machine.hasProcesses(0)
+    await machine.start()
+    expect((await machine.resource.monitor()).kind).toBe("running")
+    machine.hasProcesses()
+    expect((await machine.create().monitor()).kind).toBe("failed")
+    await machine.start()
+    expect((await machine.resource.monitor()).kind).toBe("running")
   })
 
-  it.each<[string, Readonly<Record<string, string>>, boolean | undefined, object]>([
-    ["active", { ActiveState: "active" }, true, { kind: "running" }],
-    ["reloading", { ActiveState: "reloading" }, true, { kind: "running" }],
-    [
-      "on its way",
-      { ActiveState: "deactivating" },
-      true,
-      { kind: "changing", reason: "monitor: the unit is deactivating" },
-    ],
-    ["inactive, its group gone", inactive, undefined, { kind: "stopped" }],
-    ["inactive, its group empty", inactive, false, { kind: "stopped" }],
-    ["failed", { ...inactive, ActiveState: "failed" }, false, { kind: "stopped" }],
-    [
-      "inactive, with processes left (KillMode=process)",
-      inactive,
-      true,
-      { kind: "failed", reason: stillRuns },
-    ],
-    ["inactive, and systemd has forgotten the group", forgotten, true, { kind: "failed", reason: stillRuns }],
-  ])("that is %s", async (_, shown, populated, expected) => {
-    const resource = unit(shown, populated)
-    expect(await resource.monitor()).toEqual(expected)
-  })
-
-  it.each<[string, () => SystemdResource, string | undefined]>([
-    ["has ended", () => unit(inactive, false), undefined],
-    ["left processes behind", () => unit(inactive, true), stillRuns],
-    ["was restarted meanwhile", () => unit({ ActiveState: "active" }, true), "the unit is active again"],
-    ["systemd does not know", () => unit(forgotten, undefined, { stopStatus: 5 }), undefined],
-    ["systemd has forgotten while it runs", () => unit(forgotten, true, { stopStatus: 5 }), stillRuns],
-    ["could not be stopped", () => unit(inactive, true, { stopStatus: 1 }), "systemctl: exit status 1"],
-  ])("[H6] a stop of a unit that %s", async (_, made, expected) => {
-    const resource = made()
-    expect(await failureOf(resource.stop("1.1.1"))).toBe(expected)
-  })
-
-  it("is started with the epoch in its file of variables", async () => {
-    const resource = unit(inactive)
-    expect(await failureOf(resource.start(rightOf("1.2.3"), signal))).toBeUndefined()
-  })
-
-  it("that dies again and again has failed, although systemd restarts it each time", async () => {
-    const resource = unit(inactive)
+  it("if it dies again and again, although systemd restarts it each time", async () => {
+    const machine = machineWith(db({ ...active, NRestarts: "5" }))
     const look = (ActiveState: string, NRestarts: number) => {
-      resource.shows({ ActiveState, NRestarts: String(NRestarts) })
-      return resource.monitor("1.2.3")
+      machine.units = db({ ActiveState, NRestarts: String(NRestarts) })
+      return machine.resource.monitor("1.2.3")
     }
     const reason = "monitor: systemd had to restart the unit 3 times in a row"
-    await failureOf(resource.start(rightOf("1.2.3"), signal))
-    expect(await look("active", 5)).toEqual({ kind: "running" })
+    await machine.start()
     expect(await look("activating", 6)).toMatchObject({ kind: "changing" })
     expect(await look("active", 7)).toEqual({ kind: "running" })
     expect(await look("activating", 8)).toEqual({ kind: "failed", reason })
     expect(await look("active", 8)).toEqual({ kind: "failed", reason })
 
-    resource.shows(inactive)
-    expect(await failureOf(resource.stop("1.2.3"))).toBeUndefined()
+    machine.units = db()
+    await machine.resource.stop("1.2.3")
     // Started by an operator, it has to be found and stopped.
     for (const count of [0, 4, 8]) expect(await look("active", count)).toEqual({ kind: "running" })
-    resource.shows(inactive)
-    await failureOf(resource.start(rightOf("1.2.4"), signal))
+    await machine.start()
     expect(await look("active", 0)).toEqual({ kind: "running" })
+  })
+})
+
+describe("[H6] [SU4] a stop", () => {
+  it.each<[string, ShownUnits, readonly number[], number, string | undefined]>([
+    ["has ended", db(), [], 0, undefined],
+    ["has processes that cannot be killed", db(), [0], 0, stillRuns],
+    ["was restarted meanwhile", db(active), [0], 0, "the unit is still active"],
+    ["systemd does not know", db(), [], 5, undefined],
+    ["systemd has forgotten while it runs", db(), [0], 5, stillRuns],
+    ["could not be stopped", db(), [0], 1, "systemctl: exit status 1"],
+    [
+      "has a slow member",
+      { "a.target": { Wants: "db.service" }, ...db({ ActiveState: "deactivating" }) },
+      [],
+      0,
+      "monitor: db.service is deactivating",
+    ],
+  ])("of a unit that %s", async (_, units, pids, status, expected) => {
+    const { resource, hasProcesses } = machineWith(units, { status })
+    hasProcesses(...pids)
+    expect(await failureOf(resource.stop("1.1.1"))).toBe(expected)
+  })
+
+  it("[SU1] names triggers and members, but no unit of the machine or of another resource", async () => {
+    const { resource, calls } = machineWith({
+      "a.target": { Wants: 'db.service "b\\\\x2dc.service" shared.service other.service network.target' },
+      ...db({ WantedBy: "a.target", TriggeredBy: "db.socket", Requires: "db.socket" }),
+      "shared.service": { WantedBy: "a.target multi-user.target" },
+    })
+    await resource.monitor()
+    await resource.stop("1.1.1")
+    expect(calls).toEqual(["stop db.socket a.target db.service b\\x2dc.service"])
+  })
+
+  it("kills a process that KillMode has spared and that ignores SIGTERM", async () => {
+    const { resource, hasProcesses } = machineWith(db(), { stopTimeout: millis(4_000) })
+    const child = spawn("sh", ["-c", "trap '' TERM; echo; exec sleep 60"]).on("exit", () => hasProcesses())
+    onTestFinished(() => void child.kill("SIGKILL"))
+    await once(child.stdout, "data")
+    hasProcesses(child.pid)
+    await resource.stop("1.1.1")
+    expect(child.signalCode).toBe("SIGKILL")
+  })
+
+  it("[SU6] closes the guard until the next start", async () => {
+    const { resource, start, directory } = machineWith(db())
+    await resource.stop("1.1.1")
+    expect(existsSync(join(directory, "db~db.revoked.lease"))).toBe(true)
+    await start()
+    expect(existsSync(join(directory, "db~db.revoked.lease"))).toBe(false)
+  })
+})
+
+describe("[SU5] a start", () => {
+  it("resets the start limit, includes an enabled socket, and outlasts a failure of systemctl", async () => {
+    const units = {
+      ...db({ ...active, TriggeredBy: "db.socket db.timer" }),
+      "db.socket": { UnitFileState: "enabled" },
+    }
+    const { resource, start, calls } = machineWith(units, { status: 1 })
+    await resource.monitor()
+    expect(await start()).toBeUndefined()
+    expect(calls).toEqual(["reset-failed", "start db.socket db.service"])
+  })
+
+  it("that systemd skips has failed, and the node is unable until the condition holds", async () => {
+    const machine = machineWith(db())
+    machine.condition = "ConditionPathExists=/srv/db"
+    expect(await machine.start()).toBe("ConditionPathExists=/srv/db failed")
+    expect(await machine.resource.obstacle()).toMatchObject({ cause: "no-program" })
+    machine.condition = ""
+    expect(await machine.resource.obstacle()).toBeUndefined()
   })
 })

@@ -37,6 +37,8 @@ export interface MachineFinding {
   readonly enabledUnit?: string | undefined
   /** The finding is that a stop of this resource may take `time` ms, which is longer than its timeout. */
   readonly slowStop?: { readonly resource: string; readonly time: number } | undefined
+  /** The same for a start. Agents before 0.4.0 do not send it. */
+  readonly slowStart?: MachineFinding["slowStop"]
   /** The finding is about a fence device. */
   readonly isFencing?: true | undefined
   /** Identifies the node's data. The finding applies only if another node has other data for the subject. */
@@ -95,7 +97,9 @@ export async function checkService(
   const findings: MachineFinding[] = []
   for (const resource of withPointers(service)) {
     const subject = `service ${service.name}, resource ${resource.name}`
-    const { problems, warnings, changes, enabled, slowStop, data, copy } = await anyDriverOf(resource)
+    const { problems, warnings, changes, enabled, slowStart, slowStop, data, copy } = await anyDriverOf(
+      resource,
+    )
       .checkMachine(resource, service, config)
       .catch((cause): MachineCheck => ({ problems: [`the check failed: ${reasonOf(cause)}`], warnings: [] }))
     // A service runs without its pointers.
@@ -108,8 +112,11 @@ export async function checkService(
       )
     for (const text of changes ?? []) findings.push({ level: "note", subject, text, prevents: [] })
     for (const text of warnings) {
-      const isSlow = text === slowStop?.warning && Number.isFinite(slowStop.time)
-      const more = isSlow ? { slowStop: { resource: resource.name, time: slowStop.time } } : {}
+      const timeOf = (slow: MachineCheck["slowStop"]): MachineFinding["slowStop"] =>
+        text === slow?.warning && Number.isFinite(slow.time)
+          ? { resource: resource.name, time: slow.time }
+          : undefined
+      const more = { slowStart: timeOf(slowStart), slowStop: timeOf(slowStop) }
       findings.push({ level: "warning", subject, text, prevents: [], ...more })
     }
     if (copy && withCopies) findings.push({ level: "note", subject, text: "", prevents: [], copy })

@@ -8,7 +8,7 @@ import type { ClusterConfig } from "../../../../protocol/configuration/cluster.t
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
-import { disableUnit } from "../../../resources/systemd/driver.ts"
+import { disableUnit } from "../../../resources/systemd/systemctl.ts"
 import { readConfigText, sha256Hex } from "../../files/toml-file.ts"
 import { type Checklist, checkMachine, type MachineFinding } from "./check.ts"
 

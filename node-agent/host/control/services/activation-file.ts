@@ -84,6 +84,7 @@ export function removeActivation(directory: string, service: ServiceName): void 
   removeQuietly(activationPath(directory, service))
 }
 
-function activationPath(directory: string, service: ServiceName): string {
+/** The guards of systemd units test whether it exists (SPEC SU6). */
+export function activationPath(directory: string, service: ServiceName): string {
   return join(directory, `${service}.epoch`)
 }

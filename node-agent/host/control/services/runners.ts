@@ -1,7 +1,12 @@
 /** Holds a runner for each service that may run on this node, and applies configuration changes to them. */
 import { isSameService } from "../../../../protocol/configuration/change/change.ts"
 import { hasPrograms } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
-import type { ClusterConfig, NodeConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import type {
+  ClusterConfig,
+  NodeConfig,
+  ResourceConfig,
+  ServiceConfig,
+} from "../../../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { dependentsOf } from "../../../../protocol/configuration/stop-times.ts"
 import { type ServiceName, serviceName } from "../../../../protocol/units.ts"
@@ -9,13 +14,14 @@ import type { NodeStatus } from "../../../core/status.ts"
 import type { FoundService } from "../../../core/step/events.ts"
 import type { Obstacle } from "../../../core/step/obstacle.ts"
 import { kinds } from "../../../resources/kinds.ts"
+import { UnitGuards } from "../../../resources/systemd/guards.ts"
 import { isClusterAddress } from "../../files/address-record.ts"
 import { leaseFilePath } from "../../files/lease.ts"
 import type { Leftover } from "../../programs/leftovers.ts"
 import type { InstanceAnswer, InstanceRequest } from "../api/instance-requests.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEvent } from "../messages.ts"
-import { abandonedServices, readActivation } from "./activation-file.ts"
+import { abandonedServices, activationPath, readActivation } from "./activation-file.ts"
 import { clusterHostsOf } from "./cluster-hosts.ts"
 import { dependentsFirst, hasActiveDependent } from "./dependents.ts"
 import { Isolation, type IsolationOptions } from "./isolation.ts"
@@ -45,6 +51,7 @@ export interface Impairment extends Obstacle {
 export class ServiceRunners {
   readonly isolation: Isolation
   readonly oldServices: OldServices
+  readonly guards: UnitGuards
   readonly #options: RunnersOptions
   readonly #runners = new Map<ServiceName, ServiceRunner>()
   #config: ClusterConfig
@@ -60,6 +67,12 @@ export class ServiceRunners {
       changed: (service) => this.get(service)?.look(),
     })
     this.oldServices = new OldServices(options.emit)
+    this.guards = new UnitGuards({
+      runtimeDirectory: options.runtimeDirectory,
+      activationPath: (service) => activationPath(options.runtimeDirectory, service),
+      resources: () => this.#nodeResources(),
+      warn: (reason) => options.emit({ kind: "file-unusable", file: "systemd drop-in", reason }),
+    })
     this.#options = options
     this.#config = options.config
     const previous = readDefinitions(options, "services", options.config)
@@ -81,20 +94,33 @@ export class ServiceRunners {
 
   see(status: NodeStatus): void {
     this.isolation.see(status)
+    this.guards.see(status)
     for (const runner of this.#runners.values()) runner.see(status)
   }
 
   /** `leftovers` are the operations that a previous control process left behind. */
-  discover(leftovers: readonly Leftover[]): Promise<readonly FoundService[]> {
+  async discover(leftovers: readonly Leftover[]): Promise<readonly FoundService[]> {
     const { services } = this.#config
     const kept = services.filter((service) => this.#isKept(this.#inherited, service))
     const left = this.#leftBy(this.#inherited)
+    const guarded = this.#guard(this.#inherited)
     this.#replace(
       this.#inherited,
       [...left.map((each) => this.#runnerOf(each, { isInherited: true })), ...this.#abandonedRunners(left)],
       services.filter((service) => !kept.includes(service)),
     )
-    return this.#discoverAll(kept, leftovers)
+    await guarded
+    return await this.#discoverAll(kept, leftovers)
+  }
+
+  /** Precedes the first probe of a service, so that no start meets the guard of an earlier one. */
+  #guard(config: ClusterConfig): Promise<void> {
+    return this.guards.configure(viewOf(config, this.#options.node.id).services)
+  }
+
+  #nodeResources(): readonly ResourceConfig[] {
+    const { services, clones } = viewOf(this.#config, this.#options.node.id)
+    return [...services, ...clones].flatMap(({ resources }) => resources)
   }
 
   /** Resolves when the changes so far are applied, with whether all their stops have succeeded. */
@@ -154,6 +180,7 @@ export class ServiceRunners {
       // A report would let other nodes start a service that is still running here.
       if (this.oldServices.failedStops.length > 0) return
       writeDefinitions(this.#options, "services", config)
+      await this.#guard(config)
       if (outdated.length === 0 && fresh.length === 0) return
       for (const { name } of outdated) removeServiceFiles(this.#options.runtimeDirectory, name)
       // A later change may have removed or replaced a service meanwhile. That change then reports it.
@@ -171,6 +198,7 @@ export class ServiceRunners {
     await dependentsFirst(this.#config, [...this.#runners.values()], async (runner) => {
       if (!this.#mustStay(runner.name)) await runner.shutDown()
     })
+    await this.guards.settled()
   }
 
   /** A dependent has failed to stop. Addresses go all the same, because no data is lost without them. */
@@ -229,6 +257,7 @@ export class ServiceRunners {
       service,
       site: node.site,
       nodes: () => this.#config.nodes,
+      nodeResources: () => this.#nodeResources(),
       isolation: (on) => this.isolation.obstacle(service.name, on),
       isClusterAddress: (address) =>
         stateDirectory !== undefined && isClusterAddress(stateDirectory, address),

@@ -12,9 +12,10 @@ import { pathsOf } from "../../../../node-agent/cli/doctor/paths.ts"
 import type { StatusAnswer } from "../../../../node-agent/host/control/api/local-api.ts"
 import { drivers } from "../../../../node-agent/resources/drivers.ts"
 import type { ReversePath } from "../../../../node-agent/resources/ip/routing.ts"
-import { checkUnit } from "../../../../node-agent/resources/systemd/unit-properties.ts"
+import { checkUnit } from "../../../../node-agent/resources/systemd/check.ts"
 import { err, ok } from "../../../../protocol/result.ts"
 import { millis } from "../../../../protocol/units.ts"
+import { showing } from "../../../support/drivers/shown-units.ts"
 import { configOf } from "../../../support/layouts.ts"
 import { temporaryDirectory } from "../../host/fixtures.ts"
 
@@ -981,8 +982,13 @@ it("lists the worst findings first, and passed checks only if asked", () => {
 })
 
 it("reports a service's unit that is enabled at boot (systemd's answer is a mock)", async () => {
-  const unit = { kind: "systemd", unit: "nginx.service", stopTimeout: millis(100_000) }
-  const shown = checkUnit(unit, new Map([["UnitFileState", "enabled"]]), [])
+  const unit = {
+    kind: "systemd",
+    unit: "nginx.service",
+    startTimeout: millis(100_000),
+    stopTimeout: millis(100_000),
+  }
+  const shown = await checkUnit(showing({ [unit.unit]: { UnitFileState: "enabled" } }), unit, [])
   const asking = vi.spyOn(drivers.systemd, "checkMachine").mockResolvedValue(shown)
   onTestFinished(() => asking.mockRestore())
   const machine = machineOf({ id: "resources", finds: "warn", says: /./, more: serviceWith(unit) })

@@ -31,6 +31,8 @@ import { type ResourceRecord, readRecord, writeRecord } from "./resource-record.
 const probesAfterStop = 3
 /** Time in ms for the probe before a start. A health check may hang while its service is down. */
 const baselineTimeout = 1_000
+/** How long a started resource is checked again although it is known not to be starting. */
+const downTimeout = millis(1_000)
 
 export interface Surroundings {
   /** An earlier resource or another service may provide its files. */
@@ -88,7 +90,11 @@ export class VerifiedResource {
         const finding = await this.#find(epoch, signal)
         if (signal.aborted) throw new Error("cancelled")
         if (finding.kind === "running") return
-        if (monotonicNow() >= deadline || (await this.resource.precheck()) !== undefined)
+        const isDown = this.resource.reportsTransitions && finding.kind !== "changing"
+        if (
+          monotonicNow() >= (isDown ? after(since, downTimeout) : deadline) ||
+          (await this.resource.precheck()) !== undefined
+        )
           throw new Error(`no check has passed: ${"reason" in finding ? finding.reason : "not running"}`)
         await pause(since, signal)
       }
@@ -147,7 +153,9 @@ export class VerifiedResource {
     const { name } = this.resource.config
     const survivors = this.#survivors()
     if (survivors.length > 0) return `the stop of ${name} has left ${describeProcesses(survivors)} running`
-    return this.#record.baseline === "running" ? `the monitor of ${name} passes even after a stop` : undefined
+    return this.#record.baseline === "running"
+      ? `the monitor of ${name} passes even after a stop`
+      : this.resource.remark?.()
   }
 
   /** An operator ran `service cleanup` on this node. */
