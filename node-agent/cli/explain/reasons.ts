@@ -173,7 +173,7 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
   },
   "no-program": {
     means: "A program, agent or unit of the service is missing, or cannot be run.",
-    advice: "Install it on the node, or correct its path in cluster.toml.",
+    advice: "Install or repair it on the node, or correct its path in cluster.toml.",
   },
   "external-service": {
     means: "An external service that a resource needs is unreachable from the node, or denies it access.",

@@ -402,7 +402,10 @@ export class ServiceRunner {
     removeActivation(this.#options.runtimeDirectory, this.name)
     if (unwritten !== undefined) return { cause: "cannot-write", detail: unwritten }
     let obstacle = (await this.#bypass?.obstacle()) ?? (await this.#standingObstacle())
-    for (const resource of this.#resources) obstacle ??= await this.#obstacleOf(resource)
+    // The address may be in use by the new owner, which must not hide the obstacle of a later resource.
+    for (const resource of this.#resources)
+      if (obstacle === undefined || obstacle.cause === "address-in-use")
+        obstacle = (await this.#obstacleOf(resource)) ?? obstacle
     return obstacle
   }
 
