@@ -1,14 +1,19 @@
 /** Everything that a course can draw, and the checks. A new feature adds its entries here. */
 import type { CheckOf } from "./check.ts"
+import { failedStops } from "./checks/failed-stops.ts"
+import { fencing } from "./checks/fencing.ts"
 import { honesty } from "./checks/honesty.ts"
 import { noLeftovers } from "./checks/no-leftovers.ts"
 import { oneOwner } from "./checks/one-owner.ts"
 import { recovery } from "./checks/recovery.ts"
+import { sharedDisks } from "./checks/shared-disks.ts"
 import { survival } from "./checks/survival.ts"
 import { addressFaults } from "./faults/addresses.ts"
+import { fenceFaults } from "./faults/fence-devices.ts"
 import { firewallFaults } from "./faults/firewall.ts"
 import { machineFaults } from "./faults/machines.ts"
 import { networkFaults } from "./faults/network.ts"
+import { stopFaults } from "./faults/stops.ts"
 import { takeoverFaults } from "./faults/takeover.ts"
 import { witnessFaults } from "./faults/witness.ts"
 import { changes } from "./operator/changes.ts"
@@ -16,6 +21,8 @@ import { commands } from "./operator/commands.ts"
 import { address } from "./services/address.ts"
 import { commandDaemon, ocfDaemon, systemdDaemon } from "./services/daemons.ts"
 import { database } from "./services/database.ts"
+import { dependent, disk } from "./services/disks.ts"
+import { keepalived, pacemaker } from "./services/imported.ts"
 import { named } from "./services/named.ts"
 import { gatedPort } from "./services/port.ts"
 import type { Service } from "./services/service.ts"
@@ -31,6 +38,10 @@ export const services: readonly Service[] = [
   database,
   gatedPort,
   named,
+  disk,
+  dependent,
+  keepalived,
+  pacemaker,
 ]
 
 export const steps: readonly Step[] = [
@@ -40,8 +51,19 @@ export const steps: readonly Step[] = [
   ...addressFaults,
   ...takeoverFaults,
   ...witnessFaults,
+  ...stopFaults,
+  ...fenceFaults,
   ...commands,
   ...changes,
 ]
 
-export const checks: readonly CheckOf[] = [oneOwner, survival, honesty, recovery, noLeftovers]
+export const checks: readonly CheckOf[] = [
+  oneOwner,
+  survival,
+  honesty,
+  recovery,
+  noLeftovers,
+  sharedDisks,
+  failedStops,
+  fencing,
+]

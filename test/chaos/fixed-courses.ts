@@ -1,5 +1,9 @@
 /** Courses that are written down, for `--course`. */
-import type { Course } from "./course.ts"
+import type { Course, Round } from "./course.ts"
+
+/** One round for each step. */
+const inTurn = (...steps: readonly string[]): readonly Round[] =>
+  steps.map((step, index) => ({ turns: [{ step, seed: index + 1, pause: 3_000 }] }))
 
 export const fixedCourses: Readonly<Record<string, Course>> = {
   /** Part of `npm test`. */
@@ -10,5 +14,25 @@ export const fixedCourses: Readonly<Record<string, Course>> = {
       { turns: [{ step: "power", seed: 1, pause: 1_000 }] },
       { turns: [{ step: "freeze", seed: 1, pause: 3_000 }] },
     ],
+  },
+  stops: {
+    layout: "three",
+    services: ["disk"],
+    rounds: inTurn("power", "stop-fails-once", "stop-lies", "stop-hangs"),
+  },
+  dependents: {
+    layout: "pair",
+    services: ["dependent"],
+    rounds: inTurn("power", "move-disk", "stop-disk", "stop-fails"),
+  },
+  fencing: {
+    layout: "three",
+    services: ["disk"],
+    rounds: inTurn("cable", "fence-slow", "fence-deaf", "fence-wrong-plug"),
+  },
+  imported: {
+    layout: "pair",
+    services: ["keepalived", "pacemaker"],
+    rounds: inTurn("power", "kill", "cable", "blackout"),
   },
 }

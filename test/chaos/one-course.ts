@@ -13,6 +13,13 @@ import { runCourse } from "./run.ts"
 import { Scene } from "./scene.ts"
 
 const course: Course = JSON.parse(process.argv[2] ?? "")
+
+function breakOff(cause: unknown): never {
+  process.stdout.write(`THE TEST FAILED: ${cause instanceof Error ? cause.stack : cause}\n`)
+  process.exit(exitStatus.broken)
+}
+
+process.on("uncaughtException", breakOff)
 const scene = new Scene(planOf(course))
 
 /** Saves what is in memory: each node's status, and its state directory with the flight record. */
@@ -32,10 +39,7 @@ try {
   await runCourse(scene, course)
   process.exit(exitStatus[scene.promisesKept > 0 ? "passed" : "no-promise"])
 } catch (cause) {
-  if (!(cause instanceof Finding)) {
-    process.stdout.write(`THE TEST FAILED: ${cause instanceof Error ? cause.stack : cause}\n`)
-    process.exit(exitStatus.broken)
-  }
+  if (!(cause instanceof Finding)) breakOff(cause)
   scene.say([`FINDING: ${cause.message}`, ...cause.evidence].join("\n    "))
   await keepEvidence()
   process.exit(exitStatus.finding)

@@ -1,8 +1,9 @@
 /** Takes a cluster through a course, under the eyes of the checks. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { createRandom } from "../../node-agent/core/step/random.ts"
+import { now } from "../support/cluster/waiting.ts"
 import { checks, steps } from "./catalogue.ts"
-import type { Check } from "./check.ts"
+import { type Check, Finding } from "./check.ts"
 import { type Course, named, type Round } from "./course.ts"
 import type { Scene } from "./scene.ts"
 
@@ -31,18 +32,24 @@ export async function runCourse(scene: Scene, { rounds }: Course): Promise<void>
 
 async function runRound(scene: Scene, { turns, haste }: Round, all: readonly Check[]): Promise<void> {
   for (const { step, seed, pause } of turns) {
+    const chosenAt = now()
     const action = await named(steps, step).choose(scene, createRandom(seed))
     if (action === undefined) continue
     for (const { before } of all) await before?.(action)
     scene.say(action.text)
     scene.inEffect.push(action)
-    await action.run()
+    try {
+      await action.run()
+    } catch (cause) {
+      if (cause instanceof Finding || !scene.pdu.hasFencedSince(chosenAt)) throw cause
+      scene.say(`  the step ends early, after a node was fenced: ${cause}`)
+    }
     for (const { after } of all) await after?.(action)
     await sleep(pause)
   }
   for (const { beforeRepair } of all) await beforeRepair?.()
   scene.say("everything is repaired")
-  await scene.cluster.heal()
+  await scene.pdu.exclusively(() => scene.cluster.heal())
   for (const { undo } of scene.inEffect.toReversed()) await undo?.()
   scene.inEffect.length = 0
   if (haste !== undefined) await sleep(haste)

@@ -10,6 +10,7 @@ import { now } from "../support/cluster/waiting.ts"
 import type { Machines } from "../support/machines/machines.ts"
 import { Clients } from "./clients/clients.ts"
 import { Displays, metricsAddress } from "./displays/displays.ts"
+import { hasPdu, Pdu, withPdu } from "./fencing/pdu.ts"
 import { NameServers, withWitnessByName } from "./name-servers.ts"
 import { Operator } from "./operator/operator.ts"
 import { hasSites, type Plan } from "./plan.ts"
@@ -29,6 +30,7 @@ export class Scene {
   readonly lab: Lab
   readonly clients = new Clients()
   readonly nameServers = new NameServers()
+  readonly pdu = new Pdu(this)
   /** The actions since the last repair. */
   readonly inEffect: Action[] = []
   /** The services as `cluster.toml` has them at first. */
@@ -46,11 +48,14 @@ export class Scene {
     // A change may give any service the shared ticket.
     const tickets = [sharedTicket, ...services.flatMap(({ ticket }) => ticket ?? [])]
     this.plan = plan
-    this.servicePlans = services.map(({ name, ticket = sharedTicket, keys, resources }) => ({
-      name,
-      keys: { ...(hasSites(plan) ? { ticket: ticket.name } : {}), ...keys(plan) },
-      resources: resources(plan),
-    }))
+    this.servicePlans = services.flatMap(({ name, ticket = sharedTicket, keys, resources, expand }) => {
+      const own = {
+        name,
+        keys: { ...(hasSites(plan) ? { ticket: ticket.name } : {}), ...keys(plan) },
+        resources: resources(plan),
+      }
+      return expand?.(own, plan) ?? [own]
+    })
     this.lab = new Lab({
       ...{ name: "chaos", profile, sites, hasWitness: true, hasLedger: false },
       timings: hasSites(plan) ? { mandate_ttl_ms, wan_silent_ms, ...vote } : {},
@@ -64,7 +69,7 @@ export class Scene {
         setup: `[ ! -e "$0/${bootScript}" ] || sh -e "$0/${bootScript}"`,
       },
       agentDisks: { bytes: 2 ** 26 },
-      configure: withWitnessByName,
+      configure: (toml) => withPdu(withWitnessByName(toml), plan),
       alertRules: quickClearing,
     })
     this.displays = new Displays(this.lab)
@@ -82,11 +87,13 @@ export class Scene {
   async open(): Promise<void> {
     await this.lab.open()
     await this.nameServers.start(this.cluster)
+    if (hasPdu(this.plan)) await this.pdu.start()
     for (const { machine, node } of this.cluster.agents) {
       const script = machine.folder(bootScript)
       const lines = [
         `ln -s ${node.runtimeDirectory} /run/quorumbeat`,
         this.nameServers.boot,
+        this.pdu.boot,
         ...this.plan.services.map(({ boot }) => boot?.(this.plan) ?? ""),
       ]
       writeFileSync(script, [`exec >>${machine.folder("boot.log")} 2>&1`, ...lines, ""].join("\n"))
@@ -95,6 +102,17 @@ export class Scene {
     for (const { install } of this.plan.services) await install?.(this.machines)
     this.clients.start(this.plan, this.machines)
     this.cluster.startAgents()
+  }
+
+  /**
+   * After the repair, an agent may still exit or a node be fenced because of a fault that is over. Its
+   * systemd unit would start the agent again, and the operator would turn the node on.
+   */
+  revive(): Promise<void> {
+    return this.pdu.exclusively(async () => {
+      for (const { name, isRunning } of this.cluster.agents)
+        if (!isRunning && this.pdu.mayTurnOn(name)) await this.cluster.turnOn(name)
+    })
   }
 
   /** Prints a line, and adds it to `course.log` beside the other logs. */

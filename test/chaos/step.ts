@@ -21,6 +21,8 @@ export interface Action {
   readonly failure?: Failure
   /** An operator does it, so the cluster knows of it at once. */
   readonly isCommand?: boolean
+  /** The cluster cannot foresee its effect, so no promise is tested until the repair. */
+  readonly isHidden?: boolean
   readonly run: () => unknown
   /** Runs at the end of the round, after `Cluster.heal` has undone the faults that it knows. */
   readonly undo?: () => unknown

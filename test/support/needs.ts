@@ -147,7 +147,7 @@ export const needs: readonly Need[] = [
   ]),
   program("arping", "arping", ["gate", "ip-resource"]),
   program("fence_ipmilan", "fence-agents", ["fence-devices"]),
-  program("fence_dummy", "fence-agents", ["live-state"]),
+  program("fence_dummy", "fence-agents", ["chaos", "live-state"]),
   program("ipmi_sim", "openipmi", ["fence-devices"]),
   program("ipmitool", "ipmitool", ["fence-devices"]),
   {
@@ -157,8 +157,8 @@ export const needs: readonly Need[] = [
     tests: ["chaos", "driver-contract", "from-pacemaker", "ocf-agents", "prechecks", "recipes", "redis"],
   },
   // The OCF agent for file systems calls it.
-  program("modprobe", "kmod", ["ocf-agents"]),
-  program("mkfs.ext4", "e2fsprogs", ["recipes", "postgresql-hung-disk", "ocf-agents"]),
+  program("modprobe", "kmod", ["chaos", "ocf-agents"]),
+  program("mkfs.ext4", "e2fsprogs", ["chaos", "recipes", "postgresql-hung-disk", "ocf-agents"]),
   {
     what: "libfaketime",
     isThere: () => fakeTimeLibrary() !== undefined,

@@ -1,4 +1,4 @@
-/** After a repair, a virtual IP is on no node but the one that serves it. */
+/** After a repair, only the node that serves a service has its virtual IP, its mount or the state MASTER. */
 import type { CheckOf } from "../check.ts"
 import type { Scene } from "../scene.ts"
 import { until } from "./recovery.ts"
@@ -7,8 +7,25 @@ import { until } from "./recovery.ts"
 const removedWithin = 20_000
 
 export const noLeftovers: CheckOf = (scene) => ({
-  repaired: () => until("an address is left behind", removedWithin, async () => leftovers(scene)),
+  async repaired() {
+    await until("an address is left behind", removedWithin, async () => leftovers(scene))
+    await until("a node is in the wrong role", removedWithin, async () => wrongRoles(scene))
+  },
 })
+
+function wrongRoles({ plan, machines, clients }: Scene): readonly string[] {
+  return plan.services.flatMap(({ name, isActiveOn }) => {
+    if (isActiveOn === undefined) return []
+    const active = machines.nodes
+      .filter(isActiveOn)
+      .map((each) => each.name)
+      .join(" and ")
+    const owner = clients.owner(name) ?? ""
+    return active === owner
+      ? []
+      : `${name} is active on ${active || "no node"}, but ${owner || "no node"} serves it`
+  })
+}
 
 function leftovers({ plan, machines, cluster, clients }: Scene): readonly string[] {
   const services = plan.services.filter(({ hasAddresses }) => hasAddresses)

@@ -49,9 +49,9 @@ export async function until(
   }
 }
 
-async function notRunning({ plan, clients, cluster }: Scene): Promise<readonly string[]> {
-  // An agent may exit because of a fault that is over now. Its systemd unit would start it again.
-  for (const agent of cluster.agents) if (!agent.isRunning) agent.start()
+async function notRunning(scene: Scene): Promise<readonly string[]> {
+  const { plan, clients, cluster } = scene
+  await scene.revive()
   const silent = plan.services.flatMap(({ name }) =>
     clients.locations
       .filter((location) => clients.since(name, now() - 500, location).length === 0)

@@ -55,13 +55,14 @@ export const survival: CheckOf = (scene) => {
       const claims = await claimsAbout(scene, failure, now() - lastStepAt > noticedWithin.fault)
       next = { action, lost: lostIn(scene, failure), open: new Set(claims) }
     },
-    after({ failure, isCommand }) {
+    after({ failure, isCommand, isHidden }) {
       lastStepAt = now()
       trial = next && { ...next, at: lastStepAt }
       next = undefined
       const isLoss = failure !== undefined && failure.kind !== "witness"
       const kind = isCommand === true ? "command" : isLoss ? "loss" : "fault"
       informedAt = Math.max(informedAt, lastStepAt + noticedWithin[kind])
+      if (isHidden === true) informedAt = Number.POSITIVE_INFINITY
     },
     async beforeRepair() {
       await finish()

@@ -1,6 +1,8 @@
 /** Whom a fault hits. */
+import { setTimeout as sleep } from "node:timers/promises"
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
+import { now } from "../../support/cluster/waiting.ts"
 import { pick } from "../chance.ts"
 import type { Scene } from "../scene.ts"
 import type { Action, Step } from "../step.ts"
@@ -29,4 +31,16 @@ export function atNode(
       return agent && act(agent, scene, random)
     },
   }
+}
+
+/** The node that serves the clients of a service, if its agent runs. */
+export function ownerOf({ clients, cluster }: Scene, service: string): Agent | undefined {
+  const owner = clients.owner(service)
+  return cluster.agents.find(({ name, isRunning }) => name === owner && isRunning)
+}
+
+/** Waits at most `limit` ms for the effect of a fault, which other faults may prevent. */
+export async function linger(limit: number, hasHappened: () => boolean): Promise<void> {
+  const end = now() + limit
+  while (now() < end && !hasHappened()) await sleep(100)
 }

@@ -1,9 +1,13 @@
 /** What operators do every day, at whichever node they are logged in to, and the mistakes that they make. */
+
+import type { Random } from "../../../node-agent/core/step/random.ts"
+import type { Agent } from "../../support/cluster/agent.ts"
 import { between, pick } from "../chance.ts"
 import { atNode } from "../faults/target.ts"
 import { hasSites } from "../plan.ts"
+import type { Scene } from "../scene.ts"
 import { sharedTicket } from "../services/service.ts"
-import type { Step } from "../step.ts"
+import type { Action, Step } from "../step.ts"
 import { atTerminal, typed } from "./manner.ts"
 
 /** Time in ms that systemd gives an agent to stop. */
@@ -37,22 +41,7 @@ export const commands: readonly Step[] = [
   }),
   atTerminal("stop", 1, (agent, scene, random) => {
     const { name } = pick(random, scene.plan.services)
-    const command = typed(scene, random, { agent, words: ["service", "stop", name] })
-    return {
-      ...command,
-      run() {
-        scene.operator.holdDown(name)
-        return command.run()
-      },
-      async undo() {
-        await scene.operator.persevere(`${name} cannot be started`, async () => {
-          const { status, output } = await scene.operator.type(agent, ["service", "start", name])
-          // A change that has removed the service has also ended the stop.
-          return status === 0 || output.includes("unknown-service") ? [] : [output]
-        })
-        scene.operator.release(name)
-      },
-    }
+    return stopOf(scene, random, { agent, service: name, down: name })
   }),
   {
     ...atTerminal("ticket-move", 3, (agent, scene, random) => {
@@ -94,3 +83,27 @@ export const commands: readonly Step[] = [
     return typed(scene, random, { agent, words: ["service", "add", "ip", `${address}/24`, "typo"], lines: 3 })
   }),
 ]
+
+/** `down` is the service whose clients get no answer until the repair. */
+export function stopOf(
+  scene: Scene,
+  random: Random,
+  { agent, service, down }: { readonly agent: Agent; readonly service: string; readonly down: string },
+): Action {
+  const command = typed(scene, random, { agent, words: ["service", "stop", service] })
+  return {
+    ...command,
+    run() {
+      scene.operator.holdDown(down)
+      return command.run()
+    },
+    async undo() {
+      await scene.operator.persevere(`${service} cannot be started`, async () => {
+        const { status, output } = await scene.operator.type(agent, ["service", "start", service])
+        // A change that has removed the service has also ended the stop.
+        return status === 0 || output.includes("unknown-service") ? [] : [output]
+      })
+      scene.operator.release(down)
+    },
+  }
+}

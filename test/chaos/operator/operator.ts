@@ -59,8 +59,7 @@ export class Operator {
     const end = now() + acceptedWithin
     for (let wrong = await attempt(); wrong.length > 0; wrong = await attempt()) {
       if (now() > end) throw new Finding(`${problem}, ${acceptedWithin / 1_000} s after the repair`, wrong)
-      // An agent may exit because of a fault that is over now. Its systemd unit would start it again.
-      for (const agent of this.#scene.cluster.agents) if (!agent.isRunning) agent.start()
+      await this.#scene.revive()
       await sleep(1_500)
     }
   }

@@ -3,7 +3,7 @@ import { join } from "node:path"
 import { probePort } from "../../support/virtual-ips/ports.ts"
 import { atVirtualIp } from "../clients/way.ts"
 import { hasSites, type Plan } from "../plan.ts"
-import type { Service } from "./service.ts"
+import { atFirstSite, type Service } from "./service.ts"
 
 const responder = join(import.meta.dirname, "../../support/virtual-ips/responder.ts")
 
@@ -30,8 +30,7 @@ const pointer = {
 export const address: Service = {
   name: "address",
   hasAddresses: true,
-  ticket: { name: "home", sites: ["a"] },
-  keys: (plan) => (hasSites(plan) ? { nodes: plan.sites[0]?.nodes ?? [] } : {}),
+  ...atFirstSite,
   resources: (plan) => [{ kind: "ip", name: "address", address: `${addressIn(plan)}/24` }, pointer],
   boot: (plan) => answeringAt([addressIn(plan)]),
   ways: (plan, machines) => atVirtualIp("echo", addressIn(plan), probePort, machines.at("a")),

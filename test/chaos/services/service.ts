@@ -1,9 +1,10 @@
 /** A service of a course: its part of `cluster.toml`, what its machines need, and how clients find it. */
-import type { Keys } from "../../support/cluster/cluster-toml.ts"
+import type { Keys, ServicePlan } from "../../support/cluster/cluster-toml.ts"
 import type { DiskPlan } from "../../support/machines/disk.ts"
+import type { Machine } from "../../support/machines/machine.ts"
 import type { Machines } from "../../support/machines/machines.ts"
 import type { Way } from "../clients/way.ts"
-import type { Plan } from "../plan.ts"
+import { hasSites, type Plan } from "../plan.ts"
 
 export interface Service {
   /** Its name in `cluster.toml`, and for `--services`. */
@@ -13,6 +14,8 @@ export interface Service {
   /** Other keys of `[[service]]`. */
   readonly keys: (plan: Plan) => Keys
   readonly resources: (plan: Plan) => readonly Keys[]
+  /** Replaces the table that `keys` and `resources` give, for example by two services or by an import. */
+  readonly expand?: (own: ServicePlan, plan: Plan) => readonly ServicePlan[]
   readonly ways: (plan: Plan, machines: Machines) => readonly Way[]
   /** Its ways lead to virtual IPs. */
   readonly hasAddresses?: boolean
@@ -24,6 +27,10 @@ export interface Service {
   readonly install?: (machines: Machines) => void | Promise<void>
   /** Part of the command line of the process that serves it, if the agent has to restart that process. */
   readonly process?: string
+  /** It needs the PDU. `lines` is the file that must have a line for each answer. */
+  readonly sharedDisk?: { readonly lines: (machines: Machines) => string }
+  /** Whether a machine has what only the owner should have, for example a mount. */
+  readonly isActiveOn?: (machine: Machine) => boolean
 }
 
 interface Ticket {
@@ -32,3 +39,9 @@ interface Ticket {
 }
 
 export const sharedTicket: Ticket = { name: "main", sites: ["a", "b"] }
+
+/** For a service that needs the subnet or the storage of the first site. */
+export const atFirstSite: Pick<Service, "ticket" | "keys"> = {
+  ticket: { name: "home", sites: ["a"] },
+  keys: (plan) => (hasSites(plan) ? { nodes: plan.sites[0]?.nodes ?? [] } : {}),
+}
