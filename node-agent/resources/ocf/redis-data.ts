@@ -10,7 +10,6 @@
  *   new files, so the links keep the old data.
  */
 export const redisData = `
-copies_max=3
 # Redis can put symbolic links into its directory, so root changes nothing there.
 as_owner() {
   local user=\${OCF_RESKEY_user:-redis}
@@ -107,7 +106,7 @@ keep() {
   fi
   note "\${linked#quorumbeat.}/origin" "$origin"
 }
-# Deletes the copies that the primary's history contains, and the oldest of the others. Each is judged once.
+# Deletes the copies that the primary's history contains. Each is judged once.
 prune() {
   local each host copy_id copy_offset
   [ -n "$bytes" ] && is_rewritten || return 0
@@ -123,8 +122,6 @@ prune() {
     if [ "$copy_id" = "$id" ] || { has "master_replid2:$copy_id" && [ "\${copy_offset:-$value}" -lt "$value" ]; }
     then as_owner rm -rf "$each"; else as_owner rm -f "$each/origin"; fi
   done
-  list_copies
-  [ \${#copies[@]} -le $copies_max ] || as_owner rm -rf "\${copies[@]:0:\${#copies[@]}-copies_max}"
 }
 record() {
   save || return
@@ -134,12 +131,17 @@ record() {
   list_copies
   [ \${#copies[@]} != 0 ] || return 0
   echo "kept $PWD/\${copies[-1]}, which may have writes that the primary lacks"
-  echo "the newest $copies_max copies are kept"
+  echo "Delete the copies in that directory when you no longer need them."
 }
+# Earlier copies count as well, so that they cannot fill the disk.
 check_room() {
-  local free=$(($(stat -f -c '%a * %S' .)))
-  has_keys && [ "$free" -lt "\${bytes:-0}" ] || return 0
-  echo "no room for a full sync beside the old data: $PWD needs $((bytes / 1048576 + 1)) MiB free"
+  local kept=0 needed free=$(($(stat -f -c '%a * %S' .)))
+  has_keys || return 0
+  list_copies
+  [ \${#copies[@]} = 0 ] || kept=$(du -scb -- "\${copies[@]}" | tail -n 1 | cut -f 1)
+  needed=$((bytes + kept))
+  [ "$free" -lt "$needed" ] || return 0
+  echo "no room for a full sync beside the old data: $PWD needs $((needed / 1048576 + 1)) MiB free"
   echo "Make room there, for example in quorumbeat.diverged. The sync then begins."
 }
 `

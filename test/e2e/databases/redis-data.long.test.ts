@@ -101,7 +101,7 @@ it("[RD4] writes that the new primary lacks are kept, and without room the sync 
   expect(on("a2", "grep -rl only-on-a2 appendonlydir")).not.toBe("")
   on("a2", "rm filler")
   expect(await shown("both in sync", isInSync)).toBe("a1")
-  await until("the newest three copies", () => /^2002 2003 \S+$/.test(copies("a2")))
+  await until("a fourth copy", () => /^2001 2002 2003 \S+$/.test(copies("a2")))
   const kept = `quorumbeat.diverged/${copies("a2").split(" ").at(-1)}`
   await says(new RegExp(`kept /var/lib/redis/${kept}`))
   expect(on("a2", "grep -rl only-on-a2 appendonlydir quorumbeat.diverged | xargs dirname")).toBe(
