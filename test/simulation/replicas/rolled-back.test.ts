@@ -7,6 +7,7 @@ import type { StatusAnswer } from "../../../node-agent/host/control/api/local-ap
 import { replicaRoleOf } from "../../../node-agent/host/control/health/paths.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { contains } from "../../../node-agent/simulation/replicas/writes.ts"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import type { World } from "../world/world.ts"
@@ -165,4 +166,53 @@ test("[RS17] only --create starts an empty database", () => {
   expect(world.answers.at(-1)?.result.message).toContain("n2 has no usable data")
   world.command(2, { kind: "service-accept-loss", service: ledger, node: nodeId(2), create: true })
   expect(world.runUntil(() => isActive(world, 2), 10_000)).toBe(true)
+})
+
+test("[RS38] writes that the primary lacks also stay if their mark makes it begin a new history", () => {
+  const world = revert(pair(), 2, "data-and-state")
+  world.books.excuse(nodeId(2), ledger)
+  world.start(2)
+  expect(world.runUntil(() => isActive(world, 2), 90_000)).toBe(true)
+  const { data } = instance(world, 1)
+  world.host(1).marks = world.host(1).marks?.map(({ highest }) => {
+    const later = { ...highest, history: 4e9 }
+    return { highest: later, own: later }
+  })
+  world.start(1)
+  world.run(10_000)
+  expect(world.core(2).ordered.inSync?.[0]?.history).toBeGreaterThan(4e9)
+  expect([alerts(world), instance(world, 1).data === data]).toEqual([["writes-missing"], true])
+})
+
+/** The core takes the model for this agent's resource. */
+function ofAgent(layout: "1x2" | "1x4", agent: string): ClusterConfig {
+  const config = calmConfigOf(layout)
+  const services = config.services.map((each) => {
+    return { ...each, resources: [{ ...each.resources[0], kind: "ocf", agent, parameters: {} }] }
+  })
+  return { ...config, services } as unknown as ClusterConfig
+}
+
+test("[RS17] a disk that was made usable by hand needs no --create", () => {
+  const world = pair(ofAgent("1x2", "ocf:linbit:drbd"))
+  const { data } = instance(world, 2)
+  world.powerOff(1)
+  world.wipe(2, ledger)
+  world.start(2)
+  expect(world.runUntil(() => isActive(world, 2), 60_000)).toBe(false)
+  instance(world, 2).data = data
+  acceptLoss(world, 2)
+  expect(world.runUntil(() => isActive(world, 2), 10_000)).toBe(true)
+})
+
+test("[RS37] a failover of Redis waits a minute for a replica that gives no position", () => {
+  const world = started(ofAgent("1x4", "ocf:heartbeat:redis"))
+  settled(world, () => setAt(world, 1).length === 4, 2_000)
+  const carryOut = world.replicas.carryOut.bind(world.replicas)
+  world.replicas.carryOut = (host, effect) => {
+    if (host.id !== 4 || effect.order.kind !== "tell-position") carryOut(host, effect)
+  }
+  world.powerOff(1)
+  expect(world.runUntil(() => isActive(world, 2, 3), 55_000)).toBe(false)
+  expect(world.runUntil(() => isActive(world, 2, 3), 30_000)).toBe(true)
 })

@@ -1,6 +1,7 @@
 /** An operator accepts that acknowledged writes are lost, because no in-sync node comes back (SPEC RS17). */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
 import { keepsInSyncSets, scopesSets, sharesMarks } from "../../../../protocol/version.ts"
 import { ringVersion } from "../../ring/token.ts"
 import { type Refusal, refused } from "../../step/effects.ts"
@@ -43,7 +44,10 @@ export function lossNow(
   const { view } = node
   const name = nameOf(node, command.node)
   const position = view && record && positionOf(node, { service, record, view }, command.node)
-  if (position !== undefined && ifComplete !== true && isEmpty(position) !== (create === true))
+  // A disk is never created empty. An operator may have declared it up to date since it gave its position.
+  const [first] = service.resources
+  const isDisk = first !== undefined && kindNamedBy(first, node.kinds)?.replicas?.isDisk(first) === true
+  if (position !== undefined && !isDisk && ifComplete !== true && isEmpty(position) !== (create === true))
     return refused(
       "unable",
       create === true

@@ -178,7 +178,8 @@ function detailsOf(
   const { timeline, diverged } = reportedBy(view, service, id)?.details ?? {}
   const primary = assignment && reportedBy(view, service, assignment.owner)?.primary
   const isFollowing = primary?.epoch === assignment?.epoch && primary !== undefined && follows(primary, id)
-  const behind = primary?.behind?.find(([member]) => member === id)?.[1] ?? (isFollowing ? 0 : undefined)
+  const lags = primary?.behind
+  const behind = lags?.find(([member]) => member === id)?.[1] ?? (lags && isFollowing ? 0 : undefined)
   return {
     ...(behind === undefined ? {} : { behind }),
     ...(timeline === undefined ? {} : { timeline }),
