@@ -127,8 +127,8 @@ function startsAutomatically({ UnitFileState, ActiveState, Id }: Unit): boolean 
   return UnitFileState.startsWith("enabled") || (ActiveState === "active" && !Id.endsWith(".service"))
 }
 
-/** In ms. The cluster needs a limit where systemd has none, or a start that hangs would never fail over. */
-const unlimitedStart = 600_000
+/** In ms. The cluster needs a limit where systemd has none, or a unit that hangs would never fail over. */
+const unlimited = 600_000
 
 function slowStartOf(
   { unit, startTimeout }: Checked,
@@ -136,16 +136,17 @@ function slowStartOf(
 ): MachineCheck["slowStart"] {
   const started = [main, ...members.filter(({ TriggeredBy }) => TriggeredBy === "")]
   const limit = Math.max(...started.map(({ TimeoutStartUSec }) => milliseconds(TimeoutStartUSec)))
-  const time = Number.isFinite(limit) ? limit : unlimitedStart
+  const time = Number.isFinite(limit) ? limit : unlimited
   if (time <= startTimeout) return undefined
   const warning = `${unit} has ${limitText(limit)} to start (TimeoutStartSec), but start_timeout_ms is ${startTimeout}; a slower start, such as a crash recovery, is cancelled on every node, so raise start_timeout_ms to ${time}`
   return { time, warning }
 }
 
 function slowStopOf({ unit, stopTimeout }: Checked, group: UnitGroup): MachineCheck["slowStop"] {
-  const time = Math.max(...unitsOf(group).map(({ TimeoutStopUSec }) => milliseconds(TimeoutStopUSec)))
+  const limit = Math.max(...unitsOf(group).map(({ TimeoutStopUSec }) => milliseconds(TimeoutStopUSec)))
+  const time = Number.isFinite(limit) ? limit : unlimited
   if (time <= stopTimeout) return undefined
-  const warning = `${unit} has ${limitText(time)} to stop (TimeoutStopSec), but stop_timeout_ms is ${stopTimeout}; a slower stop is treated as failed, so make TimeoutStopSec the shorter one`
+  const warning = `${unit} has ${limitText(limit)} to stop (TimeoutStopSec), but stop_timeout_ms is ${stopTimeout}; a slower stop is treated as failed, so make TimeoutStopSec the shorter one`
   return { time, warning }
 }
 

@@ -113,9 +113,7 @@ export async function checkService(
     for (const text of changes ?? []) findings.push({ level: "note", subject, text, prevents: [] })
     for (const text of warnings) {
       const timeOf = (slow: MachineCheck["slowStop"]): MachineFinding["slowStop"] =>
-        text === slow?.warning && Number.isFinite(slow.time)
-          ? { resource: resource.name, time: slow.time }
-          : undefined
+        text === slow?.warning ? { resource: resource.name, time: slow.time } : undefined
       const more = { slowStart: timeOf(slowStart), slowStop: timeOf(slowStop) }
       findings.push({ level: "warning", subject, text, prevents: [], ...more })
     }
