@@ -89,17 +89,20 @@ async function moveAll(to: Container): Promise<void> {
 }
 
 describe("Debian's daemons", () => {
-  step("[SU7] are added without a warning, also by an alias, and the command can be repeated", async () => {
-    for (const { name, address } of daemons) {
-      const command = `${add(name, address)} ${name === "redis-server" ? "--force" : ""}`
-      expect(await a1.must(command)).not.toContain("warning")
-      expect(await a1.must(command)).toContain("already exists with these settings")
-    }
-    expect(await a1.must("cat /etc/quorumbeat/cluster.toml")).toContain(
-      '"named.service"\nstop_timeout_ms = 100000\nstart_timeout_ms = 100000',
-    )
-    await moveAll(a1)
-  })
+  step(
+    "[SU7] are added without a warning about units, also by an alias, and the command can be repeated",
+    async () => {
+      for (const { name, address } of daemons) {
+        const command = `${add(name, address)} ${name === "redis-server" ? "--force" : ""}`
+        expect(await a1.must(command)).not.toMatch(name === "redis-server" ? /warning: on/ : /warning/)
+        expect(await a1.must(command)).toContain("already exists with these settings")
+      }
+      expect(await a1.must("cat /etc/quorumbeat/cluster.toml")).toContain(
+        '"named.service"\nstop_timeout_ms = 100000\nstart_timeout_ms = 100000',
+      )
+      await moveAll(a1)
+    },
+  )
 
   step("come back after a crash: by Restart=, or else on the other node", async () => {
     await a1.must(`kill -KILL $(systemctl show --value --property=MainPID ${units})`)
