@@ -20,6 +20,7 @@ import {
 import { type Limits, type Outcome, statusOf } from "../host/programs/outcome.ts"
 import { OutputFile } from "../host/programs/output-file.ts"
 import { type Answer, ask } from "../host/programs/query.ts"
+import type { StandbyState } from "./resource.ts"
 
 /** The part of the context that all resources of a service share. */
 export interface ServiceContext {
@@ -39,6 +40,10 @@ export interface ServiceContext {
   readonly replicationPasswords: () => readonly string[]
   /** Whether this or an earlier control process has begun to start the service, and none has stopped it. */
   readonly isActivated?: () => boolean
+  /** The service has `proof = "gate"`, so its programs share no data with other nodes. */
+  readonly isGated?: boolean
+  /** Why the service is stopping. May wait for the next status. */
+  readonly stateAfterStop?: () => Promise<StandbyState>
   /** Set if the service is a clone. */
   readonly clone?: CloneInstance
   /** Whether the service must leave this interface (SPEC G8.6). Left out where there are no virtual IPs. */
@@ -101,7 +106,10 @@ interface Invocation extends Limits {
  * A command that activates the service needs the right, and is not started once the right has expired. It
  * also needs the signal, or the stop that follows a lost right would have to wait for it.
  */
-export type Change = Invocation & { readonly tracking?: Tracking | undefined } & (
+export type Change = Invocation & {
+  readonly tracking?: Tracking | undefined
+  readonly isStatusIgnored?: boolean
+} & (
     | { readonly action: "start" | "point"; readonly right: Right; readonly signal: AbortSignal }
     | { readonly action: Exclude<OperationRecord["action"], "start" | "point"> }
   )

@@ -75,6 +75,8 @@ export interface Resource {
   impairment?(): Obstacle | undefined
   /** Why the stopped resource may not stay stopped, as of the last check. */
   remark?(): string | undefined
+  /** Called repeatedly while the service is stopped here, and never during a start or stop (SPEC S43). */
+  notify?(state: StandbyState): Promise<void>
   /** Called with each status of the node. */
   see?(status: NodeStatus): void
   /** Takes new values of the keys that have `liveSince`. Called after each change of the configuration. */
@@ -82,6 +84,9 @@ export interface Resource {
   /** Releases what this process holds for the resource. */
   close?(): void
 }
+
+/** keepalived's BACKUP, FAULT and STOP, named after the keys of their programs. */
+export type StandbyState = "stop" | "fault" | "shutdown"
 
 /** The epoch of a service whose start is not recorded on this node. */
 export const neverStarted = "0"

@@ -87,6 +87,7 @@ const withNamespaces = [
     "ip-resource",
     "joining",
     "import-draft",
+    "like-keepalived",
     "joining-watchdog",
     "flapping",
     "links",
@@ -218,6 +219,7 @@ export const needs: readonly Need[] = [
   program("nginx", "nginx", withContainers),
   program("curl", "curl", [
     "import-draft",
+    "like-keepalived",
     ...withContainers,
     "witness-package",
     "repository",
@@ -313,7 +315,7 @@ export const needs: readonly Need[] = [
     package: undefined,
     tests: ["npm-install"],
   },
-  program("keepalived", "keepalived", ["import-draft", "from-keepalived"]),
+  program("keepalived", "keepalived", ["import-draft", "from-keepalived", "like-keepalived"]),
   program("dbus-daemon", "dbus", ["from-pacemaker"]),
   program("corosync", "corosync", [...withCorosync, "from-pacemaker"]),
   program("corosync-qdevice", "corosync-qdevice", withCorosync),
@@ -342,6 +344,7 @@ export const needs: readonly Need[] = [
   program("gpg-agent", "gpg-agent", ["repository"]),
   program("openssl", "openssl", [
     "import-draft",
+    "like-keepalived",
     ...withContainers,
     "own-witness",
     "rpm-package",

@@ -5,6 +5,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { shellWord } from "../../../protocol/printable.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { otherManagers } from "../../host/kernel/other-managers.ts"
+import { stopsKeepalived } from "../../resources/command/keepalived-scripts.ts"
 import { agentOption, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { action } from "../command-line/description.ts"
@@ -57,7 +58,12 @@ Repeating it changes nothing.`,
     const findings = await preflight({ active, next, text, also: names }, runtimeDirectory)
     const doubtful = new Set([
       ...unableNodes(findings, names).map(({ name }) => name),
-      ...findings.flatMap(({ node, answer }) => (answer.kind === "error" ? [node.name] : [])),
+      // Such a check would keep passing while its service is dead.
+      ...findings.flatMap(({ node, answer }) =>
+        answer.kind === "error" || answer.value.some(({ text }) => text.endsWith(stopsKeepalived))
+          ? [node.name]
+          : [],
+      ),
     ])
     const isApplied = merged === current
     const isRefused = doubtful.size > 0 && !(yes && force)

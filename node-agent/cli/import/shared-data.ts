@@ -42,6 +42,11 @@ export async function withFencing(
         `${reset}. ${question} If not, import again with --shared-data ${name}=no, which needs no watchdog and fails over faster.`,
       )
   }
+  for (const { name, keys, resources } of draft.services)
+    if (keys.proof !== "gate" && resources.some(({ notify }) => notify))
+      questions.push(
+        `the gate does not fence ${name}, so a master always calls its BACKUP script first, which must exit with 0. keepalived ignored the status, but now a failure resets the node.`,
+      )
   return { ...draft, questions }
 }
 

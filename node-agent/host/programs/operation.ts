@@ -52,6 +52,8 @@ export interface OperationOptions extends Limits {
   readonly lease?: { readonly path: string; readonly epoch: string } | undefined
   readonly output: ProgramOutput
   readonly tracking?: Tracking | undefined
+  /** The processes that the program leaves stay, whatever its exit status is. */
+  readonly isStatusIgnored?: boolean
 }
 
 /** How the processes of a start can be found later (`started-processes.ts`). */
@@ -127,7 +129,7 @@ export async function runOperation(options: OperationOptions): Promise<Outcome> 
   const grace = record.action === "check" ? 0 : undefined
   // An operation whose processes survive keeps its record, and "stopped" is only reported once they have
   // exited (SPEC H6).
-  if (child.pid !== undefined && endsGroup(record, outcome) && !(await endGroup(child.pid, grace)))
+  if (child.pid !== undefined && endsGroup(options, outcome) && !(await endGroup(child.pid, grace)))
     return { kind: "not-ended" }
   forgetOperation(directory, record.id)
   return outcome
@@ -137,9 +139,9 @@ export async function runOperation(options: OperationOptions): Promise<Outcome> 
  * After a successful start, the remaining processes are the service. After a failed one, they are killed.
  * Those of a health check would pile up.
  */
-function endsGroup({ action }: OperationRecord, outcome: Outcome): boolean {
+function endsGroup({ record: { action }, isStatusIgnored }: OperationOptions, outcome: Outcome): boolean {
   if (action === "check" || outcome.kind === "timed-out" || outcome.kind === "cancelled") return true
-  return action !== "stop" && (outcome.kind !== "exited" || outcome.status !== 0)
+  return action !== "stop" && !isStatusIgnored && (outcome.kind !== "exited" || outcome.status !== 0)
 }
 
 export function forgetOperation(directory: string, id: string): void {

@@ -3,9 +3,16 @@
 import { softwareOf } from "../../../protocol/configuration/checks/software.ts"
 import { type ConfigOf, describeKind, pointerKey } from "../../../protocol/configuration/kind.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
-import { has, optional, refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
+import {
+  has,
+  optional,
+  refuse,
+  required,
+  withDefault,
+  withOmittedDefault,
+} from "../../../protocol/configuration/schema.ts"
 import { storageByName } from "../../../protocol/configuration/storage.ts"
-import { argument, commandLine, variables } from "../../../protocol/configuration/values.ts"
+import { argument, commandLine, truth, variables } from "../../../protocol/configuration/values.ts"
 
 export type CommandResource = ConfigOf<typeof command>
 
@@ -32,6 +39,22 @@ export const command = describeKind({
       commandLine,
       "Required with `replicas = true`. Program that is called with a replica action and its arguments.",
     ).with({ isSecret: true, since: 3 }),
+    notify: withOmittedDefault(
+      "notify",
+      truth,
+      false,
+      "The programs are [notify scripts](services.md#notify-scripts), which are also called on a standby.",
+    ).with({ since: 5, inClones: false }),
+    fault: optional(
+      "fault",
+      commandLine,
+      "With `notify = true`: program that is called when a required check fails or an interface is down.",
+    ).with({ isSecret: true, since: 5, inClones: false }),
+    shutdown: optional(
+      "shutdown",
+      commandLine,
+      "With `notify = true`: program that is called when the agent exits, or the service is removed or replaced.",
+    ).with({ isSecret: true, since: 5, inClones: false }),
     environment: withDefault(
       "environment",
       variables(argument),
@@ -67,7 +90,10 @@ export const command = describeKind({
   software: ({ start, stop }) => softwareOf(start, stop),
   storage: ({ start: [program = ""] }) => storageByName(program.split("/").findLast(Boolean) ?? ""),
   dataDirectories: () => [],
-  check({ table, pointer }) {
+  check({ table, pointer, notify }) {
+    for (const key of notify === true ? ["monitor"] : ["fault", "shutdown"])
+      if (has(table, key))
+        refuse(table, key, `[S43] found ${notify ? "with" : "without"} notify = true, expected none`)
     if (pointer === false && !has(table, "stop"))
       refuse(table, "stop", `missing, expected ${commandLine.expected}`)
     if ((pointer === true || has(table, "replica")) && !has(table, "monitor"))

@@ -8,18 +8,23 @@ import { missingProgram, type ProgramAction, ProgramResource, type Programs } fr
 import { programPointer } from "../program-pointer.ts"
 import type { Driver, Finding, PointerDriver } from "../resource.ts"
 import type { CommandResource } from "./description.ts"
+import { notifyResource } from "./notify.ts"
 import { CommandReplica } from "./replica.ts"
 import { wrappedProblems } from "./wrapped.ts"
 
 export const commandDriver: Driver<CommandResource> & PointerDriver<CommandResource> = {
-  create: (config, context) => new ProgramResource(config, programsOf(config), context),
+  create: (config, context) =>
+    config.notify
+      ? notifyResource(config, programsOf(config), context)
+      : new ProgramResource(config, programsOf(config), context),
   pointer: (config, context) => programPointer(config, programsOf(config), context),
   replica: (config, context) => new CommandReplica(config, context),
   async checkMachine(config, service) {
-    const { start, stop = start, monitor = start, replica = start } = config
-    const programs = new Set([start[0], stop[0], monitor[0], replica[0]])
+    const { start, stop, monitor, replica, fault, shutdown } = config
+    const lines = [start, stop, monitor, replica, fault, shutdown].filter((line) => line !== undefined)
+    const programs = new Set(lines.map(([program]) => program))
     const problems = [...programs].flatMap((each) => missingProgram(each)?.detail ?? [])
-    const hidden = [...new Set([start, stop, monitor, replica].flatMap(wrappedProblems))]
+    const hidden = [...new Set(lines.flatMap(wrappedProblems))]
     // A wrapped program may be on a disk that an earlier resource mounts.
     const mayAppear =
       hidden.length > 0 &&

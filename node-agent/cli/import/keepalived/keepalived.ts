@@ -50,9 +50,11 @@ export function importKeepalived(
     if (!isRefused) services.push(service)
   }
   const notes = [...general.all, ...accepted.flatMap((role) => role.notes.all)]
+  const ledger = ledgerOf(files, [...notes, ...notesOfRefused(refused, notes)])
   const questions = [
     ...questionsOn(files, withoutFile, refused),
     ...accepted.flatMap((role) => role.notes.questions),
+    ...differencesIn(ledger),
   ]
   return {
     draft: {
@@ -63,7 +65,7 @@ export function importKeepalived(
       fences: [],
       questions: [...new Set(questions)],
     },
-    ledger: ledgerOf(files, [...notes, ...notesOfRefused(refused, notes)]),
+    ledger,
   }
 }
 
@@ -105,6 +107,20 @@ function ledgerOf(files: readonly NodeFile[], notes: readonly Note[]): readonly 
   return [...Map.groupBy(unique.values(), ({ file }) => file).values()].flatMap((same) =>
     same.sort((a, b) => a.line - b.line),
   )
+}
+
+/** One thing to do for each way in which settings behave differently. `questionsOn` has the others. */
+function differencesIn(ledger: readonly LedgerEntry[]): readonly string[] {
+  const different = ledger.filter(
+    ({ verdict, setting, reason }) =>
+      (verdict === "changed" || verdict === "lost") &&
+      !/^not needed|is not in the draft$/.test(reason) &&
+      !/^(virtual_server |static_(ipaddress|routes|rules))|: use_vmac$/.test(setting),
+  )
+  return [...Map.groupBy(different, ({ reason }) => reason)].map(([reason, same]) => {
+    const [first, ...others] = new Set(same.map(({ setting }) => setting))
+    return `review ${first}${others.length === 0 ? "" : ` and ${others.length} more`}: ${reason}.`
+  })
 }
 
 function questionsOn(

@@ -2,12 +2,14 @@
 import { inputFailure, type Table } from "../draft.ts"
 import { Notes } from "./ledger.ts"
 import { type Expanded, expand, type ReadFile } from "./lines.ts"
-import { type Address, addressesOf, commandsOf, routesOf } from "./resources.ts"
+import { commandsOf } from "./notify.ts"
+import { type Address, addressesOf, routesOf } from "./resources.ts"
 import { linesOf, named, numberOf, parse, type Statement, setting } from "./syntax.ts"
 import { type Track, tracksOf } from "./tracks.ts"
 
 export interface NodeFile extends Expanded {
   readonly node: string
+  readonly path: string
   readonly statements: readonly Statement[]
   /** The blocks that have a name, by keyword and name, for example `vrrp_script proxy`. */
   readonly definitions: ReadonlyMap<string, Statement>
@@ -60,7 +62,7 @@ export function readNodeFile(node: string, path: string, read: ReadFile): NodeFi
   const scriptUser = named(statements, "global_defs")
     .flatMap((block) => setting(block, "script_user") ?? [])
     .at(-1)
-  return { node, lines, entries, skipped, hosts, secrets, statements, definitions, scriptUser }
+  return { node, path, lines, entries, skipped, hosts, secrets, statements, definitions, scriptUser }
 }
 
 export function rolesOf(file: NodeFile): readonly Role[] {
@@ -89,6 +91,8 @@ function roleOf(block: Statement, instances: readonly Statement[], file: NodeFil
     commandsOf(each, instances.includes(each) ? priorityOf(each) : 0, file, notes),
   )
   const tracks = blocks.flatMap((each) => tracksOf(each, devices, file, notes))
+  for (const each of tracks.some(({ weight }) => weight > 0) ? instances : [])
+    notes.add(setting(each, "notify"), "changed", "its last argument is the priority without any weights")
   for (const each of [...named(block.children, "group"), ...linesOf(block, "group")])
     notes.add(each, "kept", "the instances are one service")
   const everything = blocks.flatMap(descendants)

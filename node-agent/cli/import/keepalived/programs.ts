@@ -8,7 +8,7 @@ import { type Statement, wordsOf } from "./syntax.ts"
 
 export interface Program {
   readonly words: readonly string[]
-  /** How the words differ from the script's. */
+  /** Why the words may not do what their author meant. */
   readonly change: string | undefined
 }
 
@@ -50,16 +50,22 @@ export function programOf(
       statement,
       "the command seems to have a password; move it into a script that only root can read",
     )
-  const bare = text.replaceAll(/'[^']*'|"[^"]*"/g, "''")
-  if (/[|;<>`]|&&|\$\(|\s&|^(exit|if|!|\[\[)\s/.test(bare)) {
-    const shell = /\/dev\/(tcp|udp)\/|\[\[/.test(text) ? "/bin/bash" : "/bin/sh"
-    const line = listsProcesses.test(text) ? hidden(text, [], shell) : [shell, "-c", text, "sh"]
-    return { words: line, change: `run by ${shell}, because it has shell syntax` }
-  }
-  if (first.startsWith("/")) return { words, change: undefined }
-  if (first.includes("/") && !first.includes("="))
+  // This is the one form that keepalived 2 gives to a shell.
+  if (/^<\s*\/[\w./:-]+$/.test(text)) return { words: ["/bin/bash", "-c", text, "sh"], change: undefined }
+  const change = doubtAbout(text)
+  if (first.startsWith("/")) return { words, change }
+  if (first.includes("/") && !/[=<(]/.test(first))
     return notes.refuse(statement, "the program has a relative path; give its absolute path")
-  return { words: ["/usr/bin/env", ...words], change: "the program is looked up in the agent's PATH" }
+  return { words: ["/usr/bin/env", ...words], change }
+}
+
+function doubtAbout(text: string): string | undefined {
+  const bare = text.replaceAll(/'[^']*'|"[^"]*"/g, "''")
+  if (/^((exit|if|!|\[\[)\s|[<(]|\w+=)/.test(bare))
+    return "begins with shell syntax, but runs without a shell; put the command into a script"
+  if (/[|;<>`$*]|&&|\s&/.test(bare))
+    return "looks like shell syntax, but the program gets these words as arguments, as under keepalived 2; if you meant a shell, put the command into a script"
+  return text.includes("\\") ? "its backslashes are kept, but keepalived reads them as escapes" : undefined
 }
 
 const listsProcesses = /\b(pgrep|pkill|ps|pidof|pstree)\b/
@@ -67,12 +73,9 @@ const listsProcesses = /\b(pgrep|pkill|ps|pidof|pstree)\b/
 /** `words`, run by a `wrapper` that stays alive as their parent. */
 export function wrapped(wrapper: readonly string[], words: readonly string[]): readonly string[] {
   if (!words.some((word) => listsProcesses.test(word))) return [...wrapper, ...words]
-  return hidden(`exec ${words.map(shellWord).join(" ")}`, wrapper, "/bin/sh")
-}
-
-/** `pgrep -f` would find its pattern in its parent's arguments. `env` replaces itself, so none has it. */
-function hidden(script: string, wrapper: readonly string[], shell: string): readonly string[] {
-  return ["/usr/bin/env", `RUN=${script}`, ...wrapper, shell, "-c", 'eval "$RUN"']
+  // `pgrep -f` would find its pattern in its parent's arguments. `env` replaces itself, so none has it.
+  const quoted = `RUN=exec ${words.map(shellWord).join(" ")}`
+  return ["/usr/bin/env", quoted, ...wrapper, "/bin/sh", "-c", 'eval "$RUN"']
 }
 
 function hasPassword(text: string): boolean {

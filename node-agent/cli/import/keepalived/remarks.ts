@@ -38,6 +38,8 @@ const settings: readonly (readonly [RegExp, string])[] = [
   [/^dont_track_primary$/, "a node whose interface has no carrier cannot have an address on it"],
   [/^promote_secondaries$/, "set the sysctl of this name yourself"],
   [/^vrrp_sync_group$/, "names no instance in group { }, so keepalived ignores it too"],
+  [/^vrrp_startup_delay$/, "the agent does not wait; order its unit after what it needs"],
+  [/^(vrrp_)?garp_master_refresh$/, "the agent decides when it repeats its gratuitous ARP"],
   [/^state$/, "not needed: the cluster chooses the owner"],
   [/^(advert_int|(vrrp_)?down_timer_adverts)$/, "not needed: the profile sets the heartbeat"],
   [/^(router_id|lvs_id)$/, "not needed: nodes have names"],
@@ -50,7 +52,7 @@ const settings: readonly (readonly [RegExp, string])[] = [
     "not needed: belongs to the VRRP protocol",
   ],
   [
-    /^(vrrp_(priority|no_swap|cpu_affinity|rt_priority|rlimit_rt\w+|iptables|ipsets|netlink_\w+|rx_bufs_\w+|startup_delay|process_name)|bfd_\w+|nftables\w*|process_\w+|reload_\w+|m(ax|in)_auto_priority\w*|linkbeat_use_polling|dynamic_interfaces|disable_local_igmp|kernel_rx_buf_size|include_check|random_seed|umask|debug|instance|use_pid_dir|child_wait_time|namespace_with_ipsets|tmp_config_directory|config_save_dir|data_use_instance)$/,
+    /^(vrrp_(priority|no_swap|cpu_affinity|rt_priority|rlimit_rt\w+|iptables|ipsets|netlink_\w+|rx_bufs_\w+|process_name)|bfd_\w+|nftables\w*|process_\w+|reload_\w+|m(ax|in)_auto_priority\w*|linkbeat_use_polling|dynamic_interfaces|disable_local_igmp|kernel_rx_buf_size|include_check|random_seed|umask|debug|instance|use_pid_dir|child_wait_time|namespace_with_ipsets|tmp_config_directory|config_save_dir|data_use_instance)$/,
     "not needed: tunes keepalived itself",
   ],
 ]

@@ -1,11 +1,9 @@
-/** Turns the addresses, routes and notify scripts of an instance or a sync group into resources. */
+/** Turns the addresses and routes of an instance into resources. */
 import { isLinkLocal, parseAddress } from "../../../../protocol/configuration/address.ts"
 import { inputFailure, type Table } from "../draft.ts"
 import type { Notes } from "./ledger.ts"
-import type { NodeFile } from "./node-file.ts"
-import { programOf, wrapped } from "./programs.ts"
 import { linesOf, named, type Statement, setting } from "./syntax.ts"
-import { asRoot, deviceOf } from "./tracks.ts"
+import { deviceOf } from "./tracks.ts"
 
 export interface Address {
   readonly statement: Statement
@@ -116,73 +114,3 @@ function routeOf(line: Statement, notes: Notes): Table | undefined {
   notes.add(line, "changed", "ocf:heartbeat:Route, from the package resource-agents")
   return { kind: "ocf", name: "route", agent: "ocf:heartbeat:Route", parameters }
 }
-
-const nothing = ["/bin/true"]
-
-/** `priority` is the last argument of a `notify` script. */
-export function commandsOf(
-  block: Statement,
-  priority: number,
-  file: NodeFile,
-  notes: Notes,
-): readonly Table[] {
-  const wordsOf = (statement: Statement | undefined, role: string): readonly string[] | undefined => {
-    const program = statement && programOf(statement, file.secrets, notes)
-    if (statement === undefined || program === undefined) return undefined
-    notes.add(
-      statement,
-      "changed",
-      [role, ...(program.change === undefined ? [] : [program.change])].join("; "),
-    )
-    notes.questions.push(
-      `make sure that ${statement.keyword} of ${block.values[0]} exits with 0, also when it has nothing to do. keepalived ignored its exit status, but now a failure ${statement.keyword === "notify_master" ? "moves the service" : "can keep the service down on all nodes"}.`,
-    )
-    const [user, group] =
-      statement.values.length > 1 ? statement.values.slice(1) : (file.scriptUser?.values ?? [])
-    if (user === undefined) notes.questions.push(asRoot)
-    else if (statement.values.length === 1) notes.add(file.scriptUser, "kept", "user of a command")
-    if (user === undefined || user === "root") return program.words
-    if (![user, group ?? user].every((name) => /^[A-Za-z_][\w.-]*$/.test(name)))
-      return notes.refuse(
-        statement,
-        "expected a user after the script; put a command with arguments in quotes",
-      )
-    return wrapped(
-      ["/sbin/runuser", "-u", user, ...(group === undefined ? [] : ["-g", group]), "--"],
-      program.words,
-    )
-  }
-  const [undo, ...others] = ["notify_backup", "notify_fault", "notify_stop"].flatMap(
-    (each) => setting(block, each) ?? [],
-  )
-  for (const other of others)
-    if (other.values.join() === undo?.values.join()) notes.add(other, "changed", stopRole)
-    else {
-      notes.add(other, "lost", `a command has one stop, which is ${undo?.keyword}`)
-      notes.questions.push(
-        `${block.values[0]} stops with ${undo?.keyword}, and its different ${other.keyword} never runs. Make sure that \`stop\` undoes \`start\`.`,
-      )
-    }
-  const start = wordsOf(setting(block, "notify_master"), startRole)
-  const stop = wordsOf(undo, stopRole)
-  const both = wordsOf(
-    setting(block, "notify"),
-    "start (MASTER) and stop (BACKUP) of a command, which must exit with 0; never called with FAULT or STOP",
-  )
-  const [name = ""] = block.values
-  const subject = [block.keyword === "vrrp_instance" ? "INSTANCE" : "GROUP", name]
-  const called = (state: string): readonly string[] => [...(both ?? []), ...subject, state, String(priority)]
-  if (start !== undefined && stop === undefined && both === undefined)
-    notes.questions.push(
-      `${name} has no script that undoes notify_master, so its stop does nothing. Write one, if the script starts anything.`,
-    )
-  return [
-    ...((start ?? stop)
-      ? [{ kind: "command", name: "notify", start: start ?? nothing, stop: stop ?? nothing }]
-      : []),
-    ...(both ? [{ kind: "command", name: "notify", start: called("MASTER"), stop: called("BACKUP") }] : []),
-  ]
-}
-
-const startRole = "start of a command, which must exit with 0 within 20 s"
-const stopRole = "stop of a command, which must exit with 0; not run on a node that begins as backup"

@@ -1,5 +1,7 @@
 /** Turns what an instance or a sync group tracks into checks: scripts, interfaces, processes and files. */
+import { basename, dirname, join } from "node:path"
 import { deviceName } from "../../../../protocol/configuration/values.ts"
+import { keepalivedUse, namesKeepalived, readScript } from "../../../resources/command/keepalived-scripts.ts"
 import { inputFailure, type Table } from "../draft.ts"
 import type { Notes } from "./ledger.ts"
 import type { NodeFile } from "./node-file.ts"
@@ -72,8 +74,11 @@ function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | un
   const definition = keywords
     .map((keyword) => file.definitions.get(`${keyword} ${line.keyword}`))
     .find(Boolean)
-  if (probeOf === undefined || definition === undefined)
-    return notes.refuse(line, `there is no ${keywords[0]} of this name; is an included file missing?`)
+  if (probeOf === undefined || definition === undefined) {
+    const reason = `there is no ${keywords[0]} of this name, so keepalived ignores it too`
+    notes.add(line, "lost", `${reason}; make sure that no included file is missing`)
+    return undefined
+  }
   const given = setting(definition, "weight")
   const usual = given === undefined ? {} : weightIn(given, ["weight", ...given.values])
   const own = weightIn(line, line.values)
@@ -84,7 +89,7 @@ function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | un
     return notes.refuse(line, "adds the file's number to the priority, but a check only passes or fails")
   }
   const probe = probeOf(definition, file, notes)
-  if (probe !== undefined && watchesKeepalived(probe)) {
+  if (probe !== undefined && namesKeepalived.test(probe.run.join(" "))) {
     for (const each of [definition, ...definition.children]) notes.add(each, "lost", "its use is refused")
     return notes.refuse(
       line,
@@ -100,9 +105,18 @@ function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | un
   return probe && trackOf(line, line.keyword, probe, weight, isReversed)
 }
 
-/** It names the process, the unit or the pid file. A script in `/etc/keepalived` does not count. */
-function watchesKeepalived({ run }: Probe): boolean {
-  return /(?<![\w/.-])keepalived(\.service)?(?![\w/.-])|\/keepalived\.pid\b/.test(run.join(" "))
+/** Reads the scripts of a check beside the node's file, or else at their paths on this machine. */
+function scriptDoubts(words: readonly string[], file: NodeFile): readonly string[] {
+  return words.flatMap((path, index) => {
+    if (!path.startsWith("/")) return []
+    const copy = join(dirname(file.path), path.split("/etc/keepalived/")[1] ?? basename(path))
+    const script = readScript(copy) ?? readScript(path)
+    if (script !== undefined) return keepalivedUse(path, script) ?? []
+    const isScript = /\.(sh|py|pl)$/.test(path) || (index === 0 && !/^(\/usr)?\/s?bin\//.test(path))
+    return isScript
+      ? `${path} was not found here. Only its exit status counts, so it must not rely on stopping keepalived`
+      : []
+  })
 }
 
 /** A program that cannot be run (126, 127) still fails. */
@@ -141,7 +155,9 @@ function scriptProbe(definition: Statement, file: NodeFile, notes: Notes): Probe
   if (script === undefined) return notes.refuse(definition, "has no script")
   const program = programOf(script, file.secrets, notes)
   if (program === undefined) return undefined
-  notes.add(script, program.change === undefined ? "kept" : "changed", program.change ?? "run")
+  const doubts = [program.change ?? [], scriptDoubts(program.words, file)].flat()
+  for (const doubt of doubts) notes.add(script, "changed", doubt)
+  if (doubts.length === 0) notes.add(script, "kept", "run")
   if (script.values.length > 1)
     notes.add(script, "lost", "keepalived ignores the words after the first; put the whole command in quotes")
   const number = (

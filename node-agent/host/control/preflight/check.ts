@@ -5,6 +5,7 @@ import { withPointers } from "../../../../protocol/configuration/kind.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
 import { checksOn } from "../../../core/step/check.ts"
+import { keepalivedUse } from "../../../resources/command/keepalived-scripts.ts"
 import { wrappedProblems } from "../../../resources/command/wrapped.ts"
 import { anyDriverOf } from "../../../resources/drivers.ts"
 import type { DataCopy, MachineCheck } from "../../../resources/resource.ts"
@@ -62,9 +63,13 @@ export async function checkMachine(
       .map(async (check) => {
         const prevents = services.filter((each) => each.require?.includes(check.name)).map(({ name }) => name)
         const subject = `check ${check.name}`
-        return [...(await checkProblems(check)), ...wrappedProblems(check.run)].map(
+        const problems = [...(await checkProblems(check)), ...wrappedProblems(check.run)].map(
           (text): MachineFinding => ({ level: "problem", subject, text, prevents }),
         )
+        const warnings = check.run
+          .flatMap((word) => (word.startsWith("/") && keepalivedUse(word)) || [])
+          .map((text): MachineFinding => ({ level: "warning", subject, text, prevents: [] }))
+        return [...problems, ...warnings]
       }),
     ...fences.map(async (device) =>
       (await fenceProblemsHere(device)).map(

@@ -40,6 +40,7 @@ import type { PointerTimes } from "./pointer-keeper.ts"
 import { Pointers } from "./pointers.ts"
 import { Prechecks } from "./prechecks.ts"
 import { createKeeper, type ReplicaKeeper } from "./replica/keeper.ts"
+import { Notifier } from "./sequence/notifier.ts"
 import { cancelledByStop, endOperations, type Sequence, startFrom, stopAll } from "./sequence/sequence.ts"
 import { VerifiedResource } from "./sequence/verified-resource.ts"
 
@@ -84,6 +85,7 @@ export class ServiceRunner {
   #starts = new AbortController()
   readonly #monitors: Monitors
   readonly #prechecks: Prechecks
+  readonly #notifier: Notifier
   readonly #bypass: GateBypass | undefined
   /** The local instance, if the service has replicas. */
   readonly #replica: ReplicaKeeper | undefined
@@ -94,11 +96,19 @@ export class ServiceRunner {
     this.#options = options
     if (options.isInherited)
       this.#epoch = readActivation(options.runtimeDirectory, this.name)?.epoch ?? neverStarted
+    this.#notifier = new Notifier(service, {
+      resources: this.#resources,
+      expected: () => this.expected,
+      isStopped: () => this.#activity === "stopped",
+      enqueue: (job) => this.#enqueue(job),
+    })
     const shared = {
       ...options,
       service: service.name,
       serviceNodes: service.nodes,
       serviceResources: service.resources,
+      isGated: "proof" in service && service.proof.kind === "gate",
+      stateAfterStop: () => this.#notifier.stateAfterStop(),
       isActivated: () => readActivation(options.runtimeDirectory, service.name) !== undefined,
     }
     const contextOf = ({ name }: ResourceConfig): DriverContext =>
@@ -197,6 +207,7 @@ export class ServiceRunner {
 
   /** `inOrder`: a primary first sends outstanding writes to its replicas (SPEC RS14). */
   stop(operation: number, inOrder = false): void {
+    this.#notifier.expectStatus()
     this.#cancelStarts()
     this.#enqueue(async () => {
       const outcome = { operation, service: this.name }
@@ -229,13 +240,15 @@ export class ServiceRunner {
   }
 
   /** Applies the parts of a change that need no restart (SPEC LC8, PT9). */
-  configure({ resources, pointers = [] }: ServiceConfig): void {
+  configure({ resources, pointers = [], ...service }: ServiceConfig): void {
+    this.#notifier.service = service
     this.pointers.configure(pointers)
     for (const next of resources)
       this.#resources.find(({ config }) => config.name === next.name)?.configure?.(next)
   }
 
   see(status: NodeStatus): void {
+    this.#notifier.see(status)
     for (const resource of this.#resources) resource.see?.(status)
   }
 
@@ -261,6 +274,7 @@ export class ServiceRunner {
   async shutDown(triesAgain?: (failure: string) => Promise<boolean>): Promise<void> {
     this.#cancelStarts()
     this.pointers.close()
+    this.#notifier.end()
     this.#replica?.end()
     this.#enqueue(async () => {
       let failure: string | undefined
@@ -273,6 +287,7 @@ export class ServiceRunner {
       }
       this.#monitors.end()
       this.#prechecks.end()
+      await this.#notifier.notify()
       for (const resource of this.#resources) resource.close?.()
       for (const context of this.#contexts) context.close()
     })

@@ -88,3 +88,58 @@ it("init takes no draft on a machine that lacks the node's address", async () =>
     message: expect.stringContaining("node a has 203.0.113.201, but this machine does not"),
   })
 })
+
+const notifying = instance("notify /bin/tell")
+
+it.each([
+  [notifying, [], "watchdog", "--shared-data web=no"],
+  [notifying, ["no"], "gate", "kills it after 20 s"],
+  [notifying, ["web=yes", "no"], "watchdog", "must exit with 0"],
+  [instance('notify_master "/bin/mount /srv"'), ["no"], "watchdog", "is a disk or a database"],
+  [instance("notify_master /usr/sbin/dhcpd"), ["no"], "watchdog", "the gate cannot fence it"],
+  ["vrrp_instance web {\nnotify /bin/tell\n}", ["no"], "watchdog", "no virtual IP"],
+])("--shared-data, case %#", async (text, answers, proof, advice) => {
+  const { run, draft } = importing(text)
+  const { stdout } = await run(...links, ...answers.flatMap((each) => ["--shared-data", each]))
+  expect(stdout).toMatch(new RegExp(`^to do: .*${advice}`, "m"))
+  expect(readFileSync(draft, "utf8")).toContain(`\nproof = "${proof}"`)
+  expect(readFileSync(draft, "utf8").includes("\nwatchdog = ")).toBe(proof === "watchdog")
+})
+
+it.each([
+  ["maybe", "expected yes, no"],
+  ["shop=no", "the services are web"],
+  ["yes", "contradicts"],
+])("refuses --shared-data no with --shared-data %s", async (answer, message) => {
+  const outcome = await importing(notifying).run(...links, "--shared-data", "no", "--shared-data", answer)
+  expect(outcome).toMatchObject({ status: 2, message: expect.stringContaining(message) })
+})
+
+it.each([
+  ["pidof nginx || systemctl stop keepalived", "stops keepalived"],
+  ["if ! pidof nginx; then /etc/init.d/keepalived stop; fi", "stops keepalived"],
+  ["kill $(cat /run/keepalived.pid)", "stops keepalived"],
+  ["killall -0 keepalived || exit 1", "mentions keepalived"],
+  ["pidof nginx || { killall keepalived; exit 1; }", undefined],
+  ["# stop keepalived\n. /etc/keepalived/env\nlogger -t keepalived stop", undefined],
+  [undefined, "was not found"],
+])("a check script with %j: %s", async (script, doubt) => {
+  const check = 'vrrp_script well {\nscript "/bin/sh /etc/keepalived/well.sh"\n}\n'
+  const { run, draft } = importing(check + instance("track_script {\nwell\n}"))
+  if (script !== undefined) writeFileSync(join(draft, "../well.sh"), script)
+  const { stdout } = await run(...links)
+  expect(/^to do: .*well\.sh (\w+ keepalived|was not found)/m.exec(stdout)?.[1]).toBe(doubt)
+})
+
+it.each([
+  ['notify "/bin/x | y"', "looks like shell syntax"],
+  ["track_script {\nmissing\n}", "keepalived ignores it too"],
+  ["no_accept", "filter them"],
+  ["smtp_alert", "alerts"],
+  ["dont_track_primary", "no carrier"],
+  ["virtual_ipaddress {\n10.0.0.9 label eth0:1\n}", "label"],
+])("%j is a thing to do", async (lines, advice) => {
+  const { status, stdout } = await importing(instance(lines)).run(...links)
+  expect(status).toBe(0)
+  expect(stdout).toMatch(new RegExp(`^to do: review .*${advice}`, "m"))
+})

@@ -200,7 +200,8 @@ describe("meanings", () => {
     ["killall -0 haproxy", ["/usr/bin/env", "killall", "-0", "haproxy"]],
     ["/bin/grep 'a b;#' /x", ["/bin/grep", "a b;#", "/x"]],
     ["/bin/curl http://h/?a=1&b=2", ["/bin/curl", "http://h/?a=1&b=2"]],
-    ["/bin/ss -l | grep :80", ["/bin/sh", "-c", "/bin/ss -l | grep :80", "sh"]],
+    ["/bin/ss -l | grep :80", ["/bin/ss", "-l", "|", "grep", ":80"]],
+    ["/bin/x /b* $(id) a;b", ["/bin/x", "/b*", "$(id)", "a;b"]],
     ["</dev/tcp/127.0.0.1/22", ["/bin/bash", "-c", "</dev/tcp/127.0.0.1/22", "sh"]],
   ])("the script %s", (script, run) => {
     expect(draftOf(tracking(script)).checks[0]?.run).toEqual(run)
@@ -244,12 +245,10 @@ describe("meanings", () => {
   }
 
   it.each([
-    ["/usr/bin/pgrep -f NAME > /dev/null", "", false],
-    ["pgrep -f NAME || exit 1", "", false],
-    ["ps axww | grep -v grep | grep NAME", "", false],
+    ["pgrep -f NAME", "", false],
     ["/usr/bin/pgrep -f NAME", "weight 0 reverse", true],
-    ["pgrep -f 'NAME x' > /dev/null", "weight 0 reverse", true],
-    ["pgrep -f node > /dev/null", "", true],
+    ["pgrep -f 'NAME x'", "weight 0 reverse", true],
+    ["pgrep -f NAME|node", "", true],
     ["pgrep -f node", "weight 0 reverse", false],
     ["/no/such/script", "weight 0 reverse", false],
   ])("%s with %j does not find its own wrapper", (script, keys, expected) => {
@@ -258,10 +257,9 @@ describe("meanings", () => {
 
   it.each([
     ["no-such-program -x", "", 1],
-    ["/no/such > /dev/null", "", 1],
+    ["exit 0", "", 1],
     ["/no/such", "weight 0 reverse", 1],
     ["/no/pgrep -f x", "weight 0 reverse", 1],
-    ["/no/such || /bin/true", "", 0],
     ["true", "weight 0 reverse", 0],
   ])("the preflight looks behind the wrapper of %s with %j", (script, keys, count) => {
     expect(wrappedProblems([draftOf(tracking(script, keys)).checks[0]?.run].flat().map(String))).toHaveLength(
@@ -269,15 +267,17 @@ describe("meanings", () => {
     )
   })
 
-  it("asks about exit statuses, a second stop script, different addresses and flapping", () => {
+  it.each([
+    ["/no/such > /dev/null", 1],
+    ["/no/such || /bin/true", 0],
+  ])("the preflight looks into sh -c %j", (script, count) => {
+    expect(wrappedProblems(["/bin/sh", "-c", script])).toHaveLength(count)
+  })
+
+  it("asks about slow and missing notify scripts, different addresses and flapping", () => {
     const text = instance("notify_master /bin/a\nnotify_backup /bin/a\nnotify_fault /bin/b")
     const { todo } = draftOf(text, text.replace("10.0.0.57", "10.0.0.58"))
-    for (const part of [
-      "notify_master of web exits",
-      "notify_backup of web exits",
-      "notify_fault never",
-      "different addresses",
-    ])
+    for (const part of ["kills it after 20 s", "calls notify_backup in their place", "different addresses"])
       expect(todo).toContain(part)
     const flapping = draftOf(tracking("/bin/x", "raise 3", { priority: 150 }), tracking("/bin/x"))
     expect(flapping.todo).toContain("may flap")
@@ -314,6 +314,9 @@ describe("meanings", () => {
     expect(service?.resources[1]).toMatchObject({
       start: [...words, "MASTER", "100"],
       stop: [...words, "BACKUP", "100"],
+      fault: [...words, "FAULT", "100"],
+      shutdown: [...words, "STOP", "100"],
+      notify: true,
     })
     expect(service?.keys.proof).toBe("watchdog")
   })
@@ -349,7 +352,6 @@ describe("meanings", () => {
     ["virtual_rules {\nfrom 10.0.0.0/8 table 1\n}", "virtual_rules"],
     ["virtual_routes {\nblackhole 10.1.0.0/16\n}", "blackhole"],
     ["track_bfd {\nx\n}", "track_bfd"],
-    ["track_script {\nmissing\n}", "missing"],
     ["vrf red", "vrf"],
     ["virtual_ipaddress {\n~SEQ(N, 1, 3) 10.1.0.$N\n}", "~SEQ"],
     ["virtual_ipaddress {\n10.0.0.58\n}", "10.0.0.58"],

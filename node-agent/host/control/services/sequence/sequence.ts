@@ -93,6 +93,9 @@ export async function endOperations(sequence: Sequence, only?: VerifiedResource)
 /** A primary stops before its virtual IPs are removed, so its clients notice immediately (SPEC S34.3). */
 function inOrderOfStop({ service, members, replica }: Sequence): readonly VerifiedResource[] {
   const [primary, ...others] = members
+  // A notify script may look whether its node has the address (SPEC S43.3).
+  if (replica === undefined && members.some(({ resource }) => resource.notify))
+    return members.toReversed().sort((a, b) => Number(a.isProgram) - Number(b.isProgram))
   if (primary === undefined || primary.resource !== replica?.primary || replica.isDisk)
     return members.toReversed()
   const endsWithLease = "proof" in service && ["gate", "self-lease"].includes(service.proof.kind)

@@ -1,0 +1,66 @@
+/** Turns the notify scripts of an instance or a sync group into commands with `notify = true`. */
+import type { Table } from "../draft.ts"
+import type { Notes } from "./ledger.ts"
+import type { NodeFile } from "./node-file.ts"
+import { programOf, wrapped } from "./programs.ts"
+import { type Statement, setting } from "./syntax.ts"
+import { asRoot } from "./tracks.ts"
+
+const stateOfKey = { start: "MASTER", stop: "BACKUP", fault: "FAULT", shutdown: "STOP" }
+const nothing = ["/bin/true"]
+
+/** `priority` is the last argument of a `notify` script. */
+export function commandsOf(
+  block: Statement,
+  priority: number,
+  file: NodeFile,
+  notes: Notes,
+): readonly Table[] {
+  const [name = ""] = block.values
+  const subject = [block.keyword === "vrrp_instance" ? "INSTANCE" : "GROUP", name]
+  const forEachState = (line: (state: string) => readonly string[] | undefined): Table =>
+    Object.fromEntries(Object.entries(stateOfKey).map(([key, state]) => [key, line(state)]))
+  const single = forEachState((state) =>
+    lineOf(setting(block, `notify_${state.toLowerCase()}`), [], file, notes),
+  )
+  const general = forEachState((state) =>
+    lineOf(setting(block, "notify"), [...subject, state, String(priority)], file, notes),
+  )
+  if (single.start && !single.stop && !general.stop)
+    notes.questions.push(
+      `${name} has no script that undoes notify_master, so its stop does nothing. Write a notify_backup, if the script starts anything.`,
+    )
+  if (single.stop && !(single.fault && single.shutdown))
+    notes.questions.push(
+      `${name} lacks notify_fault or notify_stop, so a master calls notify_backup in their place. To call nothing, set fault and shutdown to ["/bin/true"].`,
+    )
+  return [single, general]
+    .filter((lines) => Object.values(lines).some(Boolean))
+    .map(({ start = nothing, stop = nothing, ...others }) => {
+      return { kind: "command", name: "notify", notify: true, start, stop, ...others }
+    })
+}
+
+function lineOf(
+  statement: Statement | undefined,
+  more: readonly string[],
+  file: NodeFile,
+  notes: Notes,
+): readonly string[] | undefined {
+  const program = statement && programOf(statement, file.secrets, notes)
+  if (statement === undefined || program === undefined) return undefined
+  notes.add(statement, "changed", awaited)
+  if (program.change !== undefined) notes.add(statement, "changed", program.change)
+  const words = [...program.words, ...more]
+  const [user, group] =
+    statement.values.length > 1 ? statement.values.slice(1) : (file.scriptUser?.values ?? [])
+  if (user === undefined) notes.questions.push(asRoot)
+  else if (statement.values.length === 1) notes.add(file.scriptUser, "kept", "user of a command")
+  if (user === undefined || (user === "root" && (group ?? user) === user)) return words
+  if (![user, group ?? user].every((name) => /^[A-Za-z_][\w.-]*$/.test(name)))
+    return notes.refuse(statement, "expected a user after the script; put a command with arguments in quotes")
+  return wrapped(["/sbin/runuser", "-u", user, ...(group === undefined ? [] : ["-g", group]), "--"], words)
+}
+
+const awaited =
+  "the agent waits for the script, and kills it after 20 s; for a slower one, raise start_timeout_ms and stop_timeout_ms"
