@@ -76,7 +76,7 @@ export interface Resource {
   /** Why the stopped resource may not stay stopped, as of the last check. */
   remark?(): string | undefined
   /** Called repeatedly while the service is stopped here, and never during a start or stop (SPEC S43). */
-  notify?(state: StandbyState): Promise<void>
+  notify?(state: StandbyState, signal?: AbortSignal): Promise<void>
   /** Called with each status of the node. */
   see?(status: NodeStatus): void
   /** Takes new values of the keys that have `liveSince`. Called after each change of the configuration. */

@@ -5,7 +5,6 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { shellWord } from "../../../protocol/printable.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { otherManagers } from "../../host/kernel/other-managers.ts"
-import { stopsKeepalived } from "../../resources/command/keepalived-scripts.ts"
 import { agentOption, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { action } from "../command-line/description.ts"
@@ -60,7 +59,7 @@ Repeating it changes nothing.`,
       ...unableNodes(findings, names).map(({ name }) => name),
       // Such a check would keep passing while its service is dead.
       ...findings.flatMap(({ node, answer }) =>
-        answer.kind === "error" || answer.value.some(({ text }) => text.endsWith(stopsKeepalived))
+        answer.kind === "error" || answer.value.some(({ stopsKeepalived }) => stopsKeepalived)
           ? [node.name]
           : [],
       ),

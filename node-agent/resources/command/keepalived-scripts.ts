@@ -6,7 +6,7 @@ const scriptMax = 256 * 1_024
 /** Its process, unit, init script or PID file. A path in `/etc/keepalived` does not count. */
 export const namesKeepalived = /((?<![\w/.-])|init\.d\/)keepalived(\.service)?(?![\w/.-])|\/keepalived\.pid\b/
 
-export const stopsKeepalived =
+const advice =
   "stops keepalived, which no longer moves anything. Only the exit status counts: add `exit 1` after that command"
 
 /** Undefined if the file cannot be read, and empty if it is no script. */
@@ -23,7 +23,10 @@ export function readScript(path: string): string | undefined {
 }
 
 /** Quotes nothing of the script, which may have a password. */
-export function keepalivedUse(path: string, script = readScript(path) ?? ""): string | undefined {
+export function keepalivedUse(
+  path: string,
+  script = readScript(path) ?? "",
+): { readonly text: string; readonly stopsKeepalived?: true } | undefined {
   const commands = script
     .replaceAll(/(^|\s)#.*/g, "$1")
     .split(/[;\n]|&&|\|\|/)
@@ -34,8 +37,10 @@ export function keepalivedUse(path: string, script = readScript(path) ?? ""): st
       namesKeepalived.test(command) &&
       !(isStop(command) && /\bexit[ (]+[1-9]/.test(commands[index + 1] ?? "")),
   )
-  if (uses.some(isStop)) return `${path} ${stopsKeepalived}`
-  return uses.length === 0 ? undefined : `${path} mentions keepalived. Make sure that it works without it`
+  if (uses.some(isStop)) return { text: `${path} ${advice}`, stopsKeepalived: true }
+  return uses.length === 0
+    ? undefined
+    : { text: `${path} mentions keepalived. Make sure that it works without it` }
 }
 
 function isStop(command: string): boolean {

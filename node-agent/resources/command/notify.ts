@@ -20,7 +20,7 @@ export function notifyResource(
   const scripts = new NotifyScripts(config, context)
   const run = (change: Change) => (change.action === "start" ? scripts.start(change) : scripts.stop(change))
   return Object.assign(new ProgramResource(config, programs, { ...context, run }), {
-    notify: (state: StandbyState) => scripts.notify(state),
+    notify: (state: StandbyState, signal?: AbortSignal) => scripts.notify(state, signal),
   })
 }
 

@@ -14,6 +14,7 @@ import {
   templateAdvice,
 } from "./node-file.ts"
 import { nodesOf } from "./nodes.ts"
+import { notNeeded } from "./remarks.ts"
 import { Checks, matched, serviceOf } from "./services.ts"
 import { named } from "./syntax.ts"
 
@@ -50,11 +51,12 @@ export function importKeepalived(
     if (!isRefused) services.push(service)
   }
   const notes = [...general.all, ...accepted.flatMap((role) => role.notes.all)]
-  const ledger = ledgerOf(files, [...notes, ...notesOfRefused(refused, notes)])
+  const omitted = notesOfRefused(refused, notes)
+  const ledger = ledgerOf(files, [...notes, ...omitted])
   const questions = [
     ...questionsOn(files, withoutFile, refused),
     ...accepted.flatMap((role) => role.notes.questions),
-    ...differencesIn(ledger),
+    ...differencesIn(ledger, omitted),
   ]
   return {
     draft: {
@@ -95,7 +97,7 @@ function ledgerOf(files: readonly NodeFile[], notes: readonly Note[]): readonly 
         ...place,
         verdict: "lost",
         setting: "@",
-        reason: "not needed: the line is for another host",
+        reason: `${notNeeded}: the line is for another host`,
       }),
     )
   const unique = new Map(
@@ -110,11 +112,13 @@ function ledgerOf(files: readonly NodeFile[], notes: readonly Note[]): readonly 
 }
 
 /** One thing to do for each way in which settings behave differently. `questionsOn` has the others. */
-function differencesIn(ledger: readonly LedgerEntry[]): readonly string[] {
+function differencesIn(ledger: readonly LedgerEntry[], omitted: readonly Note[]): readonly string[] {
+  const ofRefused = new Set(omitted.map(({ reason }) => reason))
   const different = ledger.filter(
     ({ verdict, setting, reason }) =>
       (verdict === "changed" || verdict === "lost") &&
-      !/^not needed|is not in the draft$/.test(reason) &&
+      !reason.startsWith(notNeeded) &&
+      !ofRefused.has(reason) &&
       !/^(virtual_server |static_(ipaddress|routes|rules))|: use_vmac$/.test(setting),
   )
   return [...Map.groupBy(different, ({ reason }) => reason)].map(([reason, same]) => {

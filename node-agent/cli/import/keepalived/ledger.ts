@@ -1,6 +1,6 @@
 /** Gives every statement of the input at least one entry. Entries quote only keywords and names. */
 import type { LedgerEntry, Verdict } from "../draft.ts"
-import { isKeyword, remarkOn } from "./remarks.ts"
+import { isKeyword, notNeeded, remarkOn } from "./remarks.ts"
 import type { Statement } from "./syntax.ts"
 
 export interface Note {
@@ -34,7 +34,7 @@ export function entriesOf(statements: readonly Statement[], notes: readonly Note
     const isReplaced = own.length === 0 && repeated(parent).has(keyword)
     const setting = `${path}${labelOf(statement)}`
     const remark = isReplaced
-      ? ({ verdict: "lost", reason: "not needed: another line sets it" } as const)
+      ? ({ verdict: "lost", reason: `${notNeeded}: another line sets it` } as const)
       : remarkOn(statement)
     for (const { verdict, reason } of own.length > 0 ? own : [remark])
       entries.push({ verdict, file, line, setting, reason })

@@ -111,7 +111,7 @@ function scriptDoubts(words: readonly string[], file: NodeFile): readonly string
     if (!path.startsWith("/")) return []
     const copy = join(dirname(file.path), path.split("/etc/keepalived/")[1] ?? basename(path))
     const script = readScript(copy) ?? readScript(path)
-    if (script !== undefined) return keepalivedUse(path, script) ?? []
+    if (script !== undefined) return keepalivedUse(path, script)?.text ?? []
     const isScript = /\.(sh|py|pl)$/.test(path) || (index === 0 && !/^(\/usr)?\/s?bin\//.test(path))
     return isScript
       ? `${path} was not found here. Only its exit status counts, so it must not rely on stopping keepalived`

@@ -46,6 +46,8 @@ export interface MachineFinding {
   readonly dataId?: string | undefined
   /** The finding is what the data directory holds. It has no text. */
   readonly copy?: DataCopy | undefined
+  /** The script of a check reports a failure in that way, and not by its exit status. */
+  readonly stopsKeepalived?: true
 }
 
 export async function checkMachine(
@@ -68,7 +70,7 @@ export async function checkMachine(
         )
         const warnings = check.run
           .flatMap((word) => (word.startsWith("/") && keepalivedUse(word)) || [])
-          .map((text): MachineFinding => ({ level: "warning", subject, text, prevents: [] }))
+          .map((use): MachineFinding => ({ level: "warning", subject, ...use, prevents: [] }))
         return [...problems, ...warnings]
       }),
     ...fences.map(async (device) =>

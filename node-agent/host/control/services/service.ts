@@ -100,7 +100,7 @@ export class ServiceRunner {
       resources: this.#resources,
       expected: () => this.expected,
       isStopped: () => this.#activity === "stopped",
-      enqueue: (job) => this.#enqueue(job),
+      enqueue: (job) => this.#enqueue(job.bind(undefined, this.#starts.signal)),
     })
     const shared = {
       ...options,

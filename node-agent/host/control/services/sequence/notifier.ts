@@ -18,8 +18,8 @@ export interface NotifierOptions {
   /** The result of the latest precheck. */
   readonly expected: () => Obstacle | undefined
   readonly isStopped: () => boolean
-  /** Runs a job between the starts and stops of the service. */
-  readonly enqueue: (job: () => Promise<void>) => void
+  /** Runs a job between the starts and stops of the service. A stop cancels it. */
+  readonly enqueue: (job: (signal: AbortSignal) => Promise<void>) => void
 }
 
 export class Notifier {
@@ -51,9 +51,9 @@ export class Notifier {
     const isKnown = (this.service.require ?? []).every((check) => this.#results.has(check))
     if (this.#isQueued || (!isKnown && elapsed(this.#createdAt, monotonicNow()) < resultTimeout)) return
     this.#isQueued = true
-    this.#options.enqueue(async () => {
+    this.#options.enqueue(async (signal) => {
       this.#isQueued = false
-      if (!this.#isEnding) await this.notify()
+      if (!this.#isEnding) await this.notify(signal)
     })
   }
 
@@ -75,11 +75,11 @@ export class Notifier {
   }
 
   /** A script that could not be run is logged, and tried again with the next status. */
-  async notify(): Promise<void> {
+  async notify(signal?: AbortSignal): Promise<void> {
     const { resources, expected, isStopped } = this.#options
     if (!isStopped() || this.#isInMaintenance) return
     const state = this.#state([expected()])
-    for (const resource of resources) if (resource.notify) await failureOf(resource.notify(state))
+    for (const resource of resources) if (resource.notify) await failureOf(resource.notify(state, signal))
   }
 
   #state(obstacles: readonly (Obstacle | undefined)[]): StandbyState {

@@ -63,6 +63,15 @@ describe("[S43] notify scripts", () => {
     expect(notes()).toEqual(["FAULT", "BACKUP", "STOP"])
   })
 
+  it("a standby's hanging script does not delay a stop", async () => {
+    const file = join(temporaryDirectory(), "begun")
+    const fault = ["/bin/sh", "-c", `touch ${file}; sleep 600`]
+    const { see, stop } = await notified({ fault, stopTimeout: millis(600_000) })
+    void see("failing")
+    await eventually(() => existsSync(file) || undefined, 10_000)
+    expect(await stop("passing")).toMatchObject({ kind: "service-stopped" })
+  })
+
   it("a new control process repeats nothing", async () => {
     const { see, notes, directory } = await notified()
     await see("passing")
