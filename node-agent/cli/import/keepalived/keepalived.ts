@@ -14,7 +14,7 @@ import {
   templateAdvice,
 } from "./node-file.ts"
 import { nodesOf } from "./nodes.ts"
-import { notNeeded } from "./remarks.ts"
+import type { Remark } from "./remarks.ts"
 import { Checks, matched, serviceOf } from "./services.ts"
 import { named } from "./syntax.ts"
 
@@ -56,7 +56,7 @@ export function importKeepalived(
   const questions = [
     ...questionsOn(files, withoutFile, refused),
     ...accepted.flatMap((role) => role.notes.questions),
-    ...differencesIn(ledger, omitted),
+    ...differencesIn(entriesOf(statements, [...notes, ...omitted]), omitted),
   ]
   return {
     draft: {
@@ -97,7 +97,7 @@ function ledgerOf(files: readonly NodeFile[], notes: readonly Note[]): readonly 
         ...place,
         verdict: "lost",
         setting: "@",
-        reason: `${notNeeded}: the line is for another host`,
+        reason: "not needed: the line is for another host",
       }),
     )
   const unique = new Map(
@@ -112,12 +112,15 @@ function ledgerOf(files: readonly NodeFile[], notes: readonly Note[]): readonly 
 }
 
 /** One thing to do for each way in which settings behave differently. `questionsOn` has the others. */
-function differencesIn(ledger: readonly LedgerEntry[], omitted: readonly Note[]): readonly string[] {
+function differencesIn(
+  ledger: readonly (LedgerEntry & Remark)[],
+  omitted: readonly Note[],
+): readonly string[] {
   const ofRefused = new Set(omitted.map(({ reason }) => reason))
   const different = ledger.filter(
-    ({ verdict, setting, reason }) =>
+    ({ verdict, setting, reason, isNeedless }) =>
       (verdict === "changed" || verdict === "lost") &&
-      !reason.startsWith(notNeeded) &&
+      !isNeedless &&
       !ofRefused.has(reason) &&
       !/^(virtual_server |static_(ipaddress|routes|rules))|: use_vmac$/.test(setting),
   )

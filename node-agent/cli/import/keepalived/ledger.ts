@@ -1,6 +1,6 @@
 /** Gives every statement of the input at least one entry. Entries quote only keywords and names. */
 import type { LedgerEntry, Verdict } from "../draft.ts"
-import { isKeyword, notNeeded, remarkOn } from "./remarks.ts"
+import { isKeyword, needless, type Remark, remarkOn } from "./remarks.ts"
 import type { Statement } from "./syntax.ts"
 
 export interface Note {
@@ -25,19 +25,20 @@ export class Notes {
   }
 }
 
-export function entriesOf(statements: readonly Statement[], notes: readonly Note[]): readonly LedgerEntry[] {
+export function entriesOf(
+  statements: readonly Statement[],
+  notes: readonly Note[],
+): readonly (LedgerEntry & Remark)[] {
   const noted = Map.groupBy(notes, ({ statement }) => statement)
-  const entries: LedgerEntry[] = []
+  const entries: (LedgerEntry & Remark)[] = []
   const visit = (statement: Statement, path: string): void => {
     const { file, line, keyword, values, parent, children } = statement
     const own = noted.get(statement) ?? []
     const isReplaced = own.length === 0 && repeated(parent).has(keyword)
     const setting = `${path}${labelOf(statement)}`
-    const remark = isReplaced
-      ? ({ verdict: "lost", reason: `${notNeeded}: another line sets it` } as const)
-      : remarkOn(statement)
-    for (const { verdict, reason } of own.length > 0 ? own : [remark])
-      entries.push({ verdict, file, line, setting, reason })
+    const remark = isReplaced ? needless("another line sets it") : remarkOn(statement)
+    if (own.length === 0) entries.push({ ...remark, file, line, setting })
+    for (const { verdict, reason } of own) entries.push({ verdict, file, line, setting, reason })
     for (const word of isKeyword(keyword) ? values.slice(1).filter(isKeyword) : [])
       entries.push({ verdict: "lost", file, line, setting: `${path}${word}`, reason: secondKeyword })
     for (const child of children) visit(child, `${setting}: `)

@@ -2,29 +2,32 @@
 import type { LedgerEntry } from "../draft.ts"
 import type { Statement } from "./syntax.ts"
 
-type Remark = Pick<LedgerEntry, "verdict" | "reason">
+export type Remark = Pick<LedgerEntry, "verdict" | "reason"> & { readonly isNeedless?: true }
 
-/** Marks a lost setting that is not missed. Readers of the JSON ledger rely on this prefix too. */
-export const notNeeded = "not needed"
+/** For a lost setting that is not missed. */
+export function needless(why: string): Remark {
+  return { verdict: "lost", reason: `not needed: ${why}`, isNeedless: true }
+}
+
 const stays = "keep it in keepalived, without the VRRP blocks"
 const loadBalancer = `Quorumbeat is no load balancer; ${stays}`
 const mail = "send notifications with alerts; see `quorumbeat alerts add --help`"
 export const unknownKeyword = "unknown at this place; check it with `keepalived -t`"
-const unused = `${notNeeded}: no imported instance tracks it`
+const unused = needless("no imported instance tracks it")
 
 /** Everything in these blocks shares their fate. */
-const blocks: readonly (readonly [RegExp, string])[] = [
+const blocks: readonly (readonly [RegExp, string | Remark])[] = [
   [/^(virtual_server(_group)?|SSL)$/, loadBalancer],
   [/^(static_(ipaddress|routes|rules)|track_group)$/, "move it to the machine's network configuration"],
   [/^(vrrp_script|vrrp_track_process|(vrrp_)?track_file)$/, unused],
   [/^bfd_instance$/, `Quorumbeat has no BFD; ${stays}`],
-  [/^authentication$/, `${notNeeded}: the ring key encrypts all heartbeats`],
+  [/^authentication$/, needless("the ring key encrypts all heartbeats")],
   [/^notification_email$/, mail],
-  [/^(garp_group|linkbeat_interfaces|interface_up_down_delays)$/, `${notNeeded}: tunes keepalived itself`],
+  [/^(garp_group|linkbeat_interfaces|interface_up_down_delays)$/, needless("tunes keepalived itself")],
 ]
 
-const settings: readonly (readonly [RegExp, string])[] = [
-  [/^global_defs$/, `${notNeeded}: only holds other settings`],
+const settings: readonly (readonly [RegExp, string | Remark])[] = [
+  [/^global_defs$/, needless("only holds other settings")],
   [/^(smtp_\w+|notification_email_from|no_email_faults|no_checker_emails)$/, mail],
   [/^(lvs_(?!id)\w+|checker_\w+|nftables_ipvs\w*|rs_init_notifies|net_namespace_ipvs)$/, loadBalancer],
   [/^(enable_(snmp\w*|traps|dbus)|snmp_socket|dbus_\w+)$/, "use the metrics and `quorumbeat status --json`"],
@@ -42,20 +45,20 @@ const settings: readonly (readonly [RegExp, string])[] = [
   [/^vrrp_sync_group$/, "names no instance in group { }, so keepalived ignores it too"],
   [/^vrrp_startup_delay$/, "the agent does not wait; order its unit after what it needs"],
   [/^(vrrp_)?garp_master_refresh$/, "the agent decides when it repeats its gratuitous ARP"],
-  [/^state$/, `${notNeeded}: the cluster chooses the owner`],
-  [/^(advert_int|(vrrp_)?down_timer_adverts)$/, `${notNeeded}: the profile sets the heartbeat`],
-  [/^(router_id|lvs_id)$/, `${notNeeded}: nodes have names`],
-  [/^script_user$/, `${notNeeded}: no imported script runs as this user`],
-  [/^default_interface$/, `${notNeeded}: applies to static addresses`],
-  [/^(vrrp_)?(garp|gna|min_garp)\w*$/, `${notNeeded}: the agent repeats its announcements`],
-  [/^(accept|init_fail)$/, `${notNeeded}: always so`],
+  [/^state$/, needless("the cluster chooses the owner")],
+  [/^(advert_int|(vrrp_)?down_timer_adverts)$/, needless("the profile sets the heartbeat")],
+  [/^(router_id|lvs_id)$/, needless("nodes have names")],
+  [/^script_user$/, needless("no imported script runs as this user")],
+  [/^default_interface$/, needless("applies to static addresses")],
+  [/^(vrrp_)?(garp|gna|min_garp)\w*$/, needless("the agent repeats its announcements")],
+  [/^(accept|init_fail)$/, needless("always so")],
   [
     /^(vrrp_)?(virtual_router_id|version|native_ipv6|mcast_\w+|unicast_\w+|track_src_ip|check_unicast_src|old_unicast_checksum|skip_check_adv_addr|(lower|higher)_prio_\w+|log_unknown_vrids|global_tracking|sync_group_tracking_weight)$/,
-    `${notNeeded}: belongs to the VRRP protocol`,
+    needless("belongs to the VRRP protocol"),
   ],
   [
     /^(vrrp_(priority|no_swap|cpu_affinity|rt_priority|rlimit_rt\w+|iptables|ipsets|netlink_\w+|rx_bufs_\w+|process_name)|bfd_\w+|nftables\w*|process_\w+|reload_\w+|m(ax|in)_auto_priority\w*|linkbeat_use_polling|dynamic_interfaces|disable_local_igmp|kernel_rx_buf_size|include_check|random_seed|umask|debug|instance|use_pid_dir|child_wait_time|namespace_with_ipsets|tmp_config_directory|config_save_dir|data_use_instance)$/,
-    `${notNeeded}: tunes keepalived itself`,
+    needless("tunes keepalived itself"),
   ],
 ]
 
@@ -65,11 +68,11 @@ export function remarkOn(statement: Statement): Remark {
   // The keywords of a tracked script are its own, whatever they mean elsewhere.
   for (let block: Statement | undefined = statement; block !== undefined; block = block.parent)
     reasons.unshift(reasonIn(blocks, block.keyword))
-  const reason = reasons.find((each) => each !== undefined)
-  return { verdict: "lost", reason: reason ?? unknownKeyword }
+  const reason = reasons.find((each) => each !== undefined) ?? unknownKeyword
+  return typeof reason === "string" ? { verdict: "lost", reason } : reason
 }
 
-function reasonIn(table: typeof settings, keyword: string): string | undefined {
+function reasonIn(table: typeof settings, keyword: string): string | Remark | undefined {
   return table.find(([shape]) => shape.test(keyword))?.[1]
 }
 
