@@ -56,7 +56,10 @@ export function importKeepalived(
   const questions = [
     ...questionsOn(files, withoutFile, refused),
     ...accepted.flatMap((role) => role.notes.questions),
-    ...differencesIn(entriesOf(statements, [...notes, ...omitted]), omitted),
+    ...differencesIn(
+      [...files.flatMap(({ entries }) => entries), ...entriesOf(statements, [...notes, ...omitted])],
+      omitted,
+    ),
   ]
   return {
     draft: {
