@@ -1,4 +1,5 @@
 /** A PDU that is slow or wrong when the owner of a shared disk has to be fenced. */
+import { setTimeout as sleep } from "node:timers/promises"
 import type { Random } from "../../../node-agent/core/step/random.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { now } from "../../support/cluster/waiting.ts"
@@ -40,8 +41,10 @@ export const fenceFaults: readonly Step[] = [
     text: `the outlet of ${name} gets another name`,
     async run() {
       pdu.faults.set(name, { kind: "unknown" })
+      // At first the status may still be degraded by an earlier round.
+      await sleep(monitorInterval)
       const problem = `a display says healthy while ${name} cannot be fenced`
-      await until(problem, 2 * monitorInterval + allowance, async () =>
+      await until(problem, monitorInterval + allowance, async () =>
         (await displays.statuses())
           .filter(({ status }) => status.node.site === node.site)
           .map(readingOf)
