@@ -121,10 +121,12 @@ export class SystemdResource implements Resource {
       signal,
     )
     if (finding.kind === "running") return this.#noteDaemons()
-    if (finding.kind !== "stopped") throw new Error(finding.reason)
     const main = this.#group?.main
-    if (main?.ActiveState === "failed") throw new Error(`the unit has failed with result ${main.Result}`)
-    this.#unmet = await this.#unmetCondition()
+    if (main?.ActiveState === "failed" && main.Result !== "")
+      throw new Error(`the unit has failed with result ${main.Result}`)
+    // systemd starts the members of a unit that it skips.
+    if (main?.ActiveState === "inactive" && !signal.aborted) this.#unmet = await this.#unmetCondition()
+    if (finding.kind !== "stopped") throw new Error(this.#unmet ?? finding.reason)
     const reason =
       status === 0 ? "systemd skipped the unit, or it has exited" : `systemctl: exit status ${status}`
     throw new Error(this.#unmet ?? reason)

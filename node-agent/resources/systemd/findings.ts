@@ -13,7 +13,11 @@ export interface Processes {
 /** On the node that has started the resource, it is running only if all of it is. */
 export function findingOnOwner(group: UnitGroup, processes: Processes): Finding {
   const own = findingOf(group.main, "the unit", processes)
-  if (own.kind === "stopped") return remainsOf(group, processes)
+  if (own.kind === "stopped") {
+    // Waiting for a member would not bring the unit back.
+    const remains = remainsOf(group, processes)
+    return remains.kind === "changing" ? { ...remains, kind: "failed" } : remains
+  }
   if (own.kind !== "running") return own
   const findings = watchedMembers(group).map((unit): Finding => {
     const finding = findingOf(unit, unit.Id, processes)

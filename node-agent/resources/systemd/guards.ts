@@ -168,7 +168,8 @@ ConditionPathExists=!${escaped(revocationPath(runtimeDirectory, service, resourc
   async #write(directory: string, unit: Unit, text: string): Promise<void> {
     const path = guardPath(directory, unit.Id)
     if (contentOf(path) !== text) {
-      mkdirSync(dirname(path), { recursive: true, mode: 0o755 })
+      // With `recursive`, Node reports a read-only file system as ENOENT.
+      if (!existsSync(dirname(path))) mkdirSync(dirname(path), { mode: 0o755 })
       await replaceFile(path, text, { mode: 0o644, survives: "replacement" })
       this.#needsReload = true
     }

@@ -104,9 +104,9 @@ describe("Debian's daemons", () => {
     },
   )
 
-  step("come back after a crash: by Restart=, or else on the other node", async () => {
+  step("come back after a crash: by Restart=, or else by the agent", async () => {
     await a1.must(`kill -KILL $(systemctl show --value --property=MainPID ${units})`)
-    await a2.until("systemctl is-active nginx")
+    await a1.until("quorumbeat history | grep 'service nginx has failed'; systemctl is-active nginx")
     await a1.must("quorumbeat service cleanup nginx")
     await expectAllOn(a1)
   })
@@ -178,6 +178,7 @@ describe("a target with a slow daemon, a socket and a timer", () => {
     await a1.must(`${add("shop", "10.0.0.60", "shop.target")}; quorumbeat service move shop a1`)
     await a1.until(`${processes} | grep -x 3`)
     await a1.must("quorumbeat service move shop a2")
+    await a2.until("systemctl is-active shop.service")
     expect(await a1.must(`systemctl start ${all}; ${processes}`)).toBe("0\n")
     await expectStopped(a1, all)
   })

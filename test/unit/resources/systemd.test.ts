@@ -106,6 +106,12 @@ it.each<[string, ShownUnits, string, string]>([
     "running",
     "running",
   ],
+  [
+    "a skipped target with a busy member",
+    { "a.target": { Wants: "db.service" }, ...db({ ActiveState: "activating" }) },
+    "failed",
+    "running",
+  ],
   ["a timer between its jobs", { "a.timer": { ...active, Triggers: "db.service" } }, "running", "running"],
   ["a job without its timer", { "a.timer": { Triggers: "db.service" }, ...db(active) }, "failed", "running"],
 ])("[SU2] [SU3] %s, on the owner and on a standby", async (_, units, onOwner, onStandby) => {
