@@ -4,6 +4,7 @@
  * legitimate, so the answer only names the obstacle.
  */
 
+import { dependentsOf } from "../../../protocol/configuration/stop-times.ts"
 import { siteLayout, standingIn } from "../../../protocol/configuration/votes.ts"
 import type { Instant, NodeId, ServiceName, SiteId, Ticket } from "../../../protocol/units.ts"
 import { isInMaintenance } from "../replicated/apply.ts"
@@ -88,9 +89,11 @@ export function obstacleOnNode(
 
 /** Consequences of the command that the operator should know about. Empty if there are none. */
 export function consequenceOf(node: ServiceState, command: OperatorCommand, now: Instant): string {
+  if (command.kind === "service-stop") return stoppedWith(node, command.service)
   if (command.kind === "service-move") {
     const obstacle = obstacleOnNode(node, command.service, command.to, now)
-    if (obstacle === undefined || isInMaintenance(node.ordered, command.service)) return ""
+    if (obstacle === undefined) return stoppedWith(node, command.service, command.to)
+    if (isInMaintenance(node.ordered, command.service)) return ""
     return `; ${obstacle}, so ${command.service} moves there once that is resolved`
   }
   if (command.kind === "ticket-move") {
@@ -120,6 +123,22 @@ export function consequenceOf(node: ServiceState, command: OperatorCommand, now:
       : `; no node of this site is able to run ${command.service} now: ${obstacles}`
   }
   return ""
+}
+
+/** The dependents that stop before the service stops, or moves to that node (SPEC S38.2). */
+function stoppedWith({ config, ordered }: ServiceState, name: ServiceName, to?: NodeId): string {
+  if (isInMaintenance(ordered, name)) return ""
+  const dependents = dependentsOf(config.services, name)
+  return ordered.services
+    .filter(
+      ({ service, assignment }) => dependents.includes(service) && assignment && assignment.owner !== to,
+    )
+    .map(({ service }) =>
+      isInMaintenance(ordered, service)
+        ? `; ${name} keeps running while ${service}, which needs it, is in maintenance`
+        : `; ${service} stops first, because it needs ${name}`,
+    )
+    .join("")
 }
 
 /** Services that stop with the node's standby, and start nowhere else. */

@@ -56,6 +56,8 @@ export interface ExpectedObstacle extends Obstacle {
   readonly isUncertain?: true | undefined
   /** The service runs despite it (SPEC G8.9). It is also uncertain, so that no release acts on it. */
   readonly isImpairment?: true | undefined
+  /** A monitor passes although the service was stopped here (SPEC S35.5). */
+  readonly mayRun?: true | undefined
 }
 
 /** Why a node has no gate (SPEC G6). */

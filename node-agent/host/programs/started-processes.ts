@@ -7,7 +7,7 @@
  */
 import { randomInt } from "node:crypto"
 import { readFileSync } from "node:fs"
-import { type ProcessStat, runningProcesses } from "./processes.ts"
+import { type ProcessStat, readStat, runningProcesses } from "./processes.ts"
 
 export interface StartedProcesses {
   readonly mark: number
@@ -21,9 +21,15 @@ export const newMark = (): number => randomInt(2 ** 32, 2 ** 48)
 
 /** Oldest first. Pass `session` only right after the start, because its number may be reused later. */
 export function processesOf({ mark, main }: StartedProcesses, session?: number): readonly ProcessStat[] {
-  const all = runningProcesses().filter((each) => each.session !== 0)
+  // The agent may descend from the resource, as after a restart from a login under a managed sshd.
+  const ownSession = readStat(process.pid)?.session
+  const isMarkUnique = markOf(process.pid) !== mark
+  const all = runningProcesses().filter((each) => each.session !== 0 && each.session !== ownSession)
   const found = new Set(
-    all.filter((each) => each.session === session || isAmong(main, each) || markOf(each.pid) === mark),
+    all.filter(
+      (each) =>
+        each.session === session || isAmong(main, each) || (isMarkUnique && markOf(each.pid) === mark),
+    ),
   )
   // The loop also visits the processes that it adds.
   for (const known of found)

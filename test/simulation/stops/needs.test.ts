@@ -145,3 +145,26 @@ test("[S39] a monitor that passes on all nodes gets no node fenced", () => {
   }
   expect(shopAt(world, 3).problems).toEqual([])
 })
+
+test("[S35] all members show an unconfirmed stop as a fault, also while it is repeated", () => {
+  const world = cluster()
+  const expected = { cause: "no-program", detail: "passes", isUncertain: true, mayRun: true } as const
+  world.event(nodeId(3), { kind: "service-prechecked", service: shop, expected })
+  world.services.stopDurations.set("3:shop", 3_000)
+  for (let times = 0; times < 4; times++) {
+    world.run(2_000)
+    expect(shopAt(world).findings).toEqual([{ node: "n3", kind: "unconfirmed" }])
+    if (times === 0) world.event(nodeId(3), { kind: "service-found", service: shop, isDoubtful: true })
+  }
+  world.event(nodeId(3), { kind: "service-prechecked", service: shop, expected: undefined })
+  world.run(2_000)
+  expect(shopAt(world).problems).toEqual([])
+})
+
+test.each(["stop", "move"])("[S38] the answer to a %s names the dependents", (how) => {
+  const world = cluster()
+  if (how === "move") move(world)
+  else world.command(2, { kind: "service-stop", service: disk })
+  world.run(2_000)
+  expect(JSON.stringify(world.answers)).toContain("shop stops first, because it needs disk")
+})

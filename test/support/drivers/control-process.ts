@@ -85,7 +85,9 @@ async function callVerified(resource: Resource, request: Request): Promise<strin
   const failure = await failureOf(
     verb === "stop"
       ? verified.stop(epoch)
-      : verified.start(rightOf(epoch), uncancelled).then(() => verified.verifyStart(epoch, uncancelled)),
+      : verified
+          .start(rightOf(epoch), uncancelled)
+          .then(async () => void (await verified.verifyStart(epoch, uncancelled))),
   )
   return failure === undefined ? "ok" : `failed: ${failure}`
 }

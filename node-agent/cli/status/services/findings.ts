@@ -30,6 +30,11 @@ function problemOf(service: string, { node, kind }: ServiceFinding): Problem {
       }
     case "active":
       return { text: `service ${service} is active on ${node}, whose agent did not start it`, fix: undefined }
+    case "unconfirmed":
+      return {
+        text: `service ${service} may be active on ${node}, where its monitor does not report "not running"`,
+        fix: `Make sure that it is stopped on ${node}, and that the monitor checks only the local copy.`,
+      }
     case "not-running":
       return { text: `service ${service} was found stopped or failed on ${node}`, fix: undefined }
   }

@@ -6,7 +6,7 @@ import type { ServiceState } from "../state.ts"
 
 export interface ServiceFinding {
   readonly node: string
-  readonly kind: "stop-failed" | "came-back" | "active" | "not-running"
+  readonly kind: "stop-failed" | "came-back" | "active" | "not-running" | "unconfirmed"
 }
 
 /** For the status. Undefined if there are none. */
@@ -19,8 +19,15 @@ export function findingsOf(node: ServiceState, service: ServiceName): readonly S
   return findings?.length === 0 ? undefined : findings
 }
 
-function findingIn({ phase, cause, failedStops = 0 }: ReportedPhase): ServiceFinding["kind"] | undefined {
+function findingIn({
+  phase,
+  cause,
+  expected,
+  failedStops = 0,
+}: ReportedPhase): ServiceFinding["kind"] | undefined {
   if (cause === "left-alone") return phase === "running" ? "not-running" : "active"
   if (failedStops > 0) return phase === "stopped" ? "came-back" : "stop-failed"
-  return cause === "found-active" && phase !== "stopped" ? "active" : undefined
+  if (phase === "stopped") return expected?.mayRun ? "unconfirmed" : undefined
+  if (cause === "probe-failed") return "unconfirmed"
+  return cause === "found-active" ? "active" : undefined
 }

@@ -19,7 +19,7 @@ export interface PrecheckOptions {
   /** Why the resource's monitor keeps failing while the service is stopped. */
   readonly probeFailure: (resource: Resource) => string | undefined
   /** Why the last stop on this node is less than certain. */
-  readonly remark: () => string | undefined
+  readonly remarks: () => readonly ExpectedObstacle[]
   /** An obstacle of the service as a whole. */
   readonly ofService: () => Promise<Obstacle | undefined> | undefined
   readonly changed: (expected: ExpectedObstacle | undefined) => void
@@ -73,9 +73,8 @@ export class Prechecks {
     const { resources, isVisible, hasCompanions, probeFailure } = this.#options
     const ofService = await this.#options.ofService()
     if (ofService !== undefined) return ofService
-    const remark = this.#options.remark()
-    let uncertain: ExpectedObstacle | undefined =
-      remark === undefined ? undefined : { cause: "no-program", detail: remark, isUncertain: true }
+    const remarks = this.#options.remarks()
+    let uncertain = remarks.find(({ mayRun }) => mayRun) ?? remarks[0]
     for (const resource of resources) {
       // A check that fails shows no obstacle. The resource's monitor reports what is wrong.
       const obstacle = await resource.precheck().catch(() => undefined)

@@ -140,7 +140,7 @@ export class ServiceRunner {
       resources: this.#resources,
       isVisible: (resource) => this.#isVisible(resource),
       hasCompanions,
-      remark: () => this.#members.map(({ remark }) => remark).find(Boolean),
+      remarks: () => this.#members.flatMap(({ remark }) => remark ?? []),
       // A replica is not stopped, and its keeper reports its faults.
       probeFailure: (resource) =>
         resource === this.#replica?.primary ? undefined : this.#monitors.probeFailure(resource),

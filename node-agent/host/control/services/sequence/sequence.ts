@@ -38,6 +38,7 @@ export async function startFrom(
 ): Promise<FailedStart | undefined> {
   const until = (): AdjustedInstant => rightUntil(runtimeDirectory, service.name, right)
   let unchecked: VerifiedResource | undefined
+  const deferred: VerifiedResource[] = []
   for (const [index, member] of members.entries()) {
     if (index < first) continue
     if (index > first) await isRenewed(until, () => signal.aborted)
@@ -48,7 +49,12 @@ export async function startFrom(
       if (member.isProgram) unchecked = member
       if (unchecked === undefined || members[index + 1]?.isProgram === false) continue
       resource = unchecked.resource
-      await unchecked.verifyStart(right.epoch, signal)
+      const isLast = index === members.length - 1
+      if (!(await unchecked.verifyStart(right.epoch, signal, !isLast))) deferred.push(unchecked)
+      for (const each of isLast ? deferred : []) {
+        resource = each.resource
+        await each.verifyStart(right.epoch, signal)
+      }
     } catch (cause) {
       return { resource, cause, begun: members.slice(0, index + 1) }
     }

@@ -4,10 +4,10 @@
  */
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { gatedOf } from "../../../../../protocol/configuration/kind.ts"
 import { type AdjustedInstant, after, elapsed, millis } from "../../../../../protocol/units.ts"
+import type { ExpectedObstacle } from "../../../../core/step/obstacle.ts"
 import type { DriverContext, Right } from "../../../../resources/context.ts"
-import { kindOf, kinds } from "../../../../resources/kinds.ts"
+import { kindOf } from "../../../../resources/kinds.ts"
 import { type Finding, failedCheck, neverStarted, type Resource } from "../../../../resources/resource.ts"
 import { monotonicNow } from "../../../kernel/clock.ts"
 import {
@@ -25,6 +25,7 @@ import {
   orphansIn,
   processesOf,
 } from "../../../programs/started-processes.ts"
+import { MonitorTargets } from "./monitor-targets.ts"
 import { type ResourceRecord, readRecord, writeRecord } from "./resource-record.ts"
 
 /** A clone that is active before this many probes have found it stopped has come back (SPEC S35.4). */
@@ -49,9 +50,12 @@ export class VerifiedResource {
   readonly #context: DriverContext
   readonly #surroundings: Surroundings
   readonly #path: string
+  readonly #targets: MonitorTargets
   #record: ResourceRecord
-  #startedAt = monotonicNow()
+  #startedAt: AdjustedInstant | undefined
   #probesLeft = 0
+  /** The latest check of the stopped resource has passed. */
+  #stillPasses = false
 
   constructor(resource: Resource, context: DriverContext, surroundings: Surroundings) {
     const { config } = resource
@@ -59,6 +63,7 @@ export class VerifiedResource {
     this.isProgram = kindOf(config).needsFiles
     this.#isMonitored = kindOf(config).isUnmonitored?.(config) !== true
     this.#context = context
+    this.#targets = new MonitorTargets(resource.monitorLine ?? [], context)
     this.#surroundings = surroundings
     this.#path = join(context.runtimeDirectory, `${context.service}~${config.name}.record`)
     this.#record = this.isProgram ? readRecord(this.#path) : {}
@@ -81,18 +86,32 @@ export class VerifiedResource {
     await this.resource.start(right, signal, processes && { mark: processes.mark, spawned })
   }
 
-  /** Rejects unless a check passes within the start timeout. */
-  async verifyStart(epoch: string, signal: AbortSignal): Promise<void> {
-    const deadline = after(this.#startedAt, this.resource.startTimeout ?? this.resource.config.startTimeout)
+  /**
+   * Rejects unless a check passes within the start timeout. With `mayDefer`, a script returns false instead,
+   * and the next call has a new timeout (SPEC S36).
+   */
+  async verifyStart(epoch: string, signal: AbortSignal, mayDefer = false): Promise<boolean> {
     const since = monotonicNow()
+    const deadline = after(
+      this.#startedAt ?? since,
+      this.resource.startTimeout ?? this.resource.config.startTimeout,
+    )
+    this.#startedAt = undefined
     try {
       for (;;) {
         const finding = await this.#find(epoch, signal)
         if (signal.aborted) throw new Error("cancelled")
-        if (finding.kind === "running") return
+        if (finding.kind === "running") return true
+        const now = monotonicNow()
+        if (mayDefer && this.resource.isScripted && now >= deadline) {
+          this.#context.log(
+            "no check has passed yet: starting the later resources, which the monitor may need",
+          )
+          return false
+        }
         const isDown = this.resource.reportsTransitions && finding.kind !== "changing"
         if (
-          monotonicNow() >= (isDown ? after(since, downTimeout) : deadline) ||
+          now >= (isDown ? after(since, downTimeout) : deadline) ||
           (await this.resource.precheck()) !== undefined
         )
           throw new Error(`no check has passed: ${"reason" in finding ? finding.reason : "not running"}`)
@@ -132,6 +151,8 @@ export class VerifiedResource {
   /** Takes the result of a check while the service is not started here. */
   noteProbe({ kind }: Finding): void {
     if (!this.isProgram || !this.#isMonitored || this.#record.phase === "started") return
+    this.#stillPasses = kind === "running"
+    if (this.#stillPasses && !this.alwaysPasses) this.#targets.resolve()
     if (kind === "failed" && this.#record.baseline === undefined) this.#note({ baseline: kind })
     if (kind !== "stopped") return
     this.#probesLeft -= 1
@@ -149,13 +170,17 @@ export class VerifiedResource {
   }
 
   /** Why the last stop is less than certain, for operators. */
-  get remark(): string | undefined {
+  get remark(): ExpectedObstacle | undefined {
     const { name } = this.resource.config
+    const remark = { cause: "no-program", isUncertain: true } as const
+    if (this.#stillPasses && this.alwaysPasses)
+      return { ...remark, detail: `the monitor of ${name} passes even after a stop`, mayRun: true }
     const survivors = this.#survivors()
-    if (survivors.length > 0) return `the stop of ${name} has left ${describeProcesses(survivors)} running`
-    return this.#record.baseline === "running"
-      ? `the monitor of ${name} passes even after a stop`
-      : this.resource.remark?.()
+    const detail =
+      survivors.length > 0
+        ? `the stop of ${name} has left ${describeProcesses(survivors)} running`
+        : this.resource.remark?.()
+    return detail === undefined ? undefined : { ...remark, detail }
   }
 
   /** An operator ran `service cleanup` on this node. */
@@ -189,27 +214,20 @@ export class VerifiedResource {
       survivors: mainOf([...this.#survivors(), ...left]),
     })
     this.#probesLeft = probesAfterStop
+    this.#stillPasses = finding.kind === "running"
     if (left.length > 0) this.#context.log(`left running after the stop: ${describeProcesses(left)}`)
   }
 
   /** Whether this is as close to "not running" as the monitor gets (SPEC S35.2). */
   #isStopped({ kind }: Finding): boolean {
     const { phase, baseline, processes } = this.#record
-    if (kind === "running") return baseline === "running" || (phase !== "started" && this.#seesOtherNodes())
+    if (kind === "running")
+      return baseline === "running" || (phase !== "started" && this.#targets.hasVirtualIp)
     if (kind !== "failed") return kind === "stopped"
     if (phase !== "started" || baseline !== "stopped") return true
     // For example, the monitor trips over a stale PID file.
     const main = processes?.main ?? []
     return main.length > 0 && living(main).length === 0
-  }
-
-  /** A monitor that connects to a virtual IP of the service passes on all nodes. */
-  #seesOtherNodes(): boolean {
-    const words =
-      this.resource.monitorLine?.join(" ").match(/\d+(\.\d+){3}|[\da-f]*:[\da-f]*:[\da-f:]+/g) ?? []
-    return gatedOf({ resources: this.#context.serviceResources ?? [] }, kinds).some(
-      (each) => "virtualIp" in each && words.some((word) => word === each.virtualIp.address),
-    )
   }
 
   /** Returns the processes that stay, because other services may share them (SPEC S35.3). */

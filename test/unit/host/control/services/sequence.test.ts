@@ -1,6 +1,8 @@
+import { spawnSync } from "node:child_process"
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished } from "vitest"
+import { MonitorTargets } from "../../../../../node-agent/host/control/services/sequence/monitor-targets.ts"
 import { readStat, sendSignal } from "../../../../../node-agent/host/programs/processes.ts"
 import type { CommandResource } from "../../../../../node-agent/resources/command/description.ts"
 import { millis } from "../../../../../protocol/units.ts"
@@ -150,6 +152,40 @@ describe("[S35] a stop that exits with 0", () => {
       .toBe(`the stop of app has left sleep (PID ${shared}) running`)
   })
 
+  it("is unconfirmed while a program from the boot survives it", async () => {
+    const { stop, touch, remove, runner } = shop({ stop: "true" }, { ...short, monitorInterval: millis(100) })
+    touch("app")
+    await runner.discover(false)
+    await stop()
+    await eventually(() => runner.expected?.mayRun, 10_000)
+    remove("app")
+    await eventually(() => runner.expected?.mayRun === undefined, 20_000)
+  })
+
+  it.each([
+    ["nc -z 127.0.0.1 80", true],
+    ["curl http://user:secret@localhost:80/", true],
+    ["pg_isready -h localhost", true],
+    ["nc -z 127.0.0.10 80", false],
+  ])("recognizes a virtual IP in `%s`: %s", async (line, expected) => {
+    const resource = [{ kind: "ip", name: "ip", address: "192.0.2.9/24", device: "eth0" }]
+    const { services } = clusterConfig({ service: [{ name: "web", resource }] })
+    // Only this address has a name on every machine.
+    const resources = JSON.parse(JSON.stringify(services[0]?.resources).replaceAll("192.0.2.9", "127.0.0.1"))
+    const context = contextOf(temporaryDirectory(), { nodeResources: () => resources })
+    onTestFinished(() => context.close())
+    const targets = new MonitorTargets(line.split(" "), context)
+    await expect.poll(() => targets.hasVirtualIp, { timeout: 10_000 }).toBe(expected)
+  })
+
+  it("spares an agent that descends from the resource", () => {
+    const module = new URL("../../../../../node-agent/host/programs/started-processes.ts", import.meta.url)
+    const mark = 2 ** 32 + process.pid
+    const code = `import("${module}").then((m) => console.log(m.processesOf({ mark: ${mark}, main: [] })))`
+    const line = ["-w", "prlimit", `--locks=${mark}:`, process.execPath, "-e", code]
+    expect(spawnSync("setsid", line, { encoding: "utf8" }).stdout).toBe("[]\n")
+  })
+
   it("is checked again long before the next regular probe", async () => {
     const { start, stop, touch, has, events } = shop({})
     await start()
@@ -166,6 +202,23 @@ describe("[S36] a start that exits with 0", () => {
     const { start, has } = shop({ start: "true" }, { startTimeout: millis(1_000) })
     expect(await start()).toMatchObject({ reason: "start of app: no check has passed: not running" })
     expect(has("disk")).toBe(false)
+  })
+
+  it.each([
+    ["backend", { kind: "service-started" }],
+    ["nothing", { reason: "start of proxy: no check has passed: not running" }],
+  ])("is checked again after the later programs, if its monitor finds %s", async (file, expected) => {
+    const { runner, outcome } = serviceOf((directory) => [
+      shellResource(
+        "proxy",
+        { start: "true", monitor: `test -e ${directory}/${file} || exit 7` },
+        { startTimeout: millis(1_000) },
+      ),
+      shellResource("backend", { start: `touch ${directory}/backend`, stop: `rm -f ${directory}/backend` }),
+    ])
+    await runner.discover(false)
+    runner.start(1, "1", inMilliseconds(60_000))
+    expect(await outcome(1)).toMatchObject(expected)
   })
 
   it("waits for a slow program, and checks it again long before the monitor interval", async () => {
