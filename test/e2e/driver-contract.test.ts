@@ -11,7 +11,7 @@ import { nanosecondsOf } from "../../node-agent/host/kernel/clock.ts"
 import { kinds } from "../../node-agent/resources/kinds.ts"
 import { neverStarted } from "../../node-agent/resources/resource.ts"
 import { fileDifferences } from "../../protocol/configuration/change/texts.ts"
-import { kindsWhere } from "../../protocol/configuration/kind.ts"
+import { kindNamedBy, kindsWhere } from "../../protocol/configuration/kind.ts"
 import { millis } from "../../protocol/units.ts"
 import { commandName } from "../support/cluster/child.ts"
 import { now } from "../support/cluster/waiting.ts"
@@ -115,7 +115,7 @@ describe.each(subjects)("[H7] $title", ({ title, config, configWith, call, seen 
   it("[S35] [S36] its monitor confirms a start and a stop, and exposes one that did nothing", async () => {
     expect(await call(owner, "start", { verified: "skipped" })).toMatch(/^failed: no check has passed/)
     expect(await call(owner, "start", { verified: "real" })).toBe("ok")
-    if (kinds[config.kind].endsWith === "node")
+    if (kindNamedBy(config, kinds)?.endsWith === "node")
       expect(await call(owner, "stop", { verified: "skipped" })).toBe("failed: it is still running")
     expect(await call(owner, "stop", { verified: "real" })).toBe("ok")
     expect([seen(owner), await call(owner, "monitor")]).toEqual(["", "stopped"])
