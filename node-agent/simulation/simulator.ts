@@ -262,6 +262,7 @@ export class Simulator {
         this.replicas.carryOut(host, effect)
         break
       case "fence-node":
+      case "permit-fence":
         this.fences.carryOut(host, effect)
         break
       case "arm-watchdog":

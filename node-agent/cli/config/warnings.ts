@@ -90,8 +90,12 @@ function sharedPlugs({ nodes, parameters }: FenceDevice, config: ClusterConfig):
       .filter(({ id }) => plugOf.has(id) && plugOf.get(id) === plug)
       .map(({ name }) => name)
     if (names.length < 2) return []
+    if (plug === undefined)
+      return [
+        `${names.join(", ")} have no plug, so the device must know them by these names. An agent for one machine's BMC cannot, and is not used. Give each node its own entry in plugs, or its own device`,
+      ]
     return [
-      `${names.join(", ")} have ${plug === undefined ? "no plug" : `the same plug "${plug}"`}, so the device cannot tell them apart. It may power off the wrong one and report success while the node is still running. Give each node its own entry in plugs, or its own device`,
+      `${names.join(", ")} have the same plug "${plug}", so the device cannot tell them apart. It may power off the wrong one and report success while the node is still running. Give each node its own entry in plugs, or its own device`,
     ]
   })
 }

@@ -11,7 +11,14 @@ import { nextStart, onServiceDrained, renewServices } from "./activations.ts"
 import { onCheckRan, sendChecks } from "./checks/reports.ts"
 import { driveClones, onCloneReport } from "./clones.ts"
 import { nextCommandWork, onOperatorCommand, tickCommands } from "./commands.ts"
-import { onDeviceChecked, onFenceConfirmed, onFenceFailed } from "./coordinator/fencing.ts"
+import {
+  dropFenceRequests,
+  endFenceCalls,
+  onDeviceChecked,
+  onFenceConfirmed,
+  onFenceFailed,
+  onFenceReady,
+} from "./coordinator/fencing.ts"
 import { leave, leaveOn, nextLeaveWork } from "./departure.ts"
 import { onGateChanged } from "./gate/failure.ts"
 import { onFirewallChecked, reportSavedGate } from "./gate/saved-firewall.ts"
@@ -115,12 +122,14 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
       return noteOldStops(step, step.node.self.id, event.checksum)
     case "former-service-told":
       return onOldServiceReport(step, event.service, event.failure)
+    case "fence-ready":
+      return onFenceReady(step.node, event.operation, event.duration)
     case "fence-confirmed":
       return onFenceConfirmed(step, event.operation)
     case "fence-failed":
       return onFenceFailed(step, event.operation, event.reason)
     case "fence-device-checked":
-      return onDeviceChecked(step, event.device, event.problem)
+      return onDeviceChecked(step, event)
     case "operator-commanded":
       return onOperatorCommand(step, event.request, event.command)
     case "suspended":
@@ -160,6 +169,8 @@ export const serviceDue = {
   commands: { run: tickCommands, next: nextCommandWork },
   /** Orders reports of what changed on this node, so that all members know it. */
   phases: { run: sendPhases, next: noWakeUp },
+  fenceCalls: { run: endFenceCalls, next: noWakeUp },
+  fenceRequests: { run: dropFenceRequests, next: noWakeUp },
   savedGate: { run: reportSavedGate, next: noWakeUp },
   pointers: { run: sendPointerFaults, next: noWakeUp },
   checks: { run: sendChecks, next: noWakeUp },

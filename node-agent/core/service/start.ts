@@ -25,6 +25,7 @@ export function startServices(
     replicas: new Map(),
     clones: new Map(),
     fencing: [],
+    fenceCalls: [],
     unseenFencedFrom: after(now, startupGrace),
     deadDevices: new Map(),
     gateFault: undefined,

@@ -41,7 +41,7 @@ const conversions: readonly Conversion[] = [
       strangersFencedFrom: "unseenFencedFrom",
     }),
   },
-  { path: "", convert: added({ obstacles: new Map(), pauses: new Map() }) },
+  { path: "", convert: added({ obstacles: new Map(), pauses: new Map(), fenceCalls: [] }) },
   { path: "", convert: added({ replicas: new Map(), clones: new Map(), highWater: new Map() }) },
   { path: "replicas.*", convert: added({ lags: new Map(), standing: undefined }) },
   { path: "replicas.*.waits", convert: added({ detached: [] }) },

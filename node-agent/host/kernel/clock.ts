@@ -147,6 +147,7 @@ export type HostEffect = NodeEffect<AdjustedInstant>
 /** Converts the deadline of an effect, if it has one, to the adjusted clock. */
 export function forOthers(effect: NodeEffect, clock: RightsClock): HostEffect {
   switch (effect.kind) {
+    case "permit-fence":
     case "write-lease": {
       const { deadline } = effect
       return { ...effect, deadline: deadline === undefined ? undefined : clock.handedOver(deadline) }

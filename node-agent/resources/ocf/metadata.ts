@@ -29,6 +29,8 @@ export interface OcfParameter {
   readonly isRequired: boolean
   /** The type as the agent names it: string, integer, boolean, second, ... */
   readonly type: string
+  /** The older name of the same parameter. */
+  readonly obsoletes?: string | undefined
 }
 
 /** Nearly all agents recommend 5 s for `meta-data` itself. */
@@ -74,7 +76,11 @@ export function parseOcfMetadata(xml: string): OcfMetadataResult {
     if (tag.name === "parameter") parameter = tag
     if (tag.name === "content" && parameter?.attributes.name !== undefined)
       parameters.set(parameter.attributes.name, {
-        isRequired: parameter.attributes.required === "1",
+        isRequired:
+          parameter.attributes.required === "1" &&
+          !tag.attributes.default &&
+          parameter.attributes.deprecated !== "1",
+        obsoletes: parameter.attributes.obsoletes,
         type: tag.attributes.type ?? "string",
       })
     if (tag.name === "action" && name !== undefined && !timeouts.has(name))
@@ -94,14 +100,20 @@ export function problemsOf({ agent, parameters }: OcfResource, metadata: OcfMeta
   const unknown = Object.keys(parameters).filter((name) => !metadata.parameters.has(name))
   const surplus =
     unknown.length === 0 ? [] : [`${agent}: no parameter ${unknown.join(", ")}; there are ${known}`]
-  const missing = [...metadata.parameters]
-    .filter(([name, { isRequired }]) => isRequired && parameters[name] === undefined)
-    .map(([name]) => `${agent}: parameter ${name} is required`)
+  const missing = missingParameters(metadata, Object.keys(parameters)).map(
+    (name) => `${agent}: parameter ${name} is required`,
+  )
   const malformed = Object.entries(parameters).flatMap(([name, value]) => {
     const expected = expectedForm(metadata.parameters.get(name)?.type ?? "", value)
     return expected === undefined ? [] : [`${agent}: parameter ${name} is "${value}", expected ${expected}`]
   })
   return [...surplus, ...missing, ...malformed]
+}
+
+export function missingParameters({ parameters }: OcfMetadata, given: readonly string[]): readonly string[] {
+  return [...parameters].flatMap(([name, { isRequired, obsoletes = name }]) =>
+    isRequired && !given.includes(name) && !given.includes(obsoletes) ? name : [],
+  )
 }
 
 const booleans = ["true", "false", "yes", "no", "on", "off", "1", "0"]

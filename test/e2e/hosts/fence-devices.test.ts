@@ -5,17 +5,19 @@ import { join } from "node:path"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { FenceDevices } from "../../../node-agent/host/control/fence/devices.ts"
-import { fenceProblemsHere } from "../../../node-agent/host/control/fence/installed.ts"
+import { fenceProblemsHere as problemsAmong } from "../../../node-agent/host/control/fence/installed.ts"
 import type { ControlEvent } from "../../../node-agent/host/control/messages.ts"
 import { unfencingAgents } from "../../../protocol/configuration/checks/unfencing.ts"
 import type { FenceDevice } from "../../../protocol/configuration/cluster.ts"
 import { millis, nodeId } from "../../../protocol/units.ts"
 import type { ClusterLayout } from "../../support/cluster/layout.ts"
 import { Ipmi, ipmiPassword, ipmiUser } from "../../support/equipment/ipmi.ts"
-import { eventually } from "../../unit/host/fixtures.ts"
+import { eventually, inMilliseconds } from "../../unit/host/fixtures.ts"
 import { timeout, useLab } from "../lab.ts"
 
 const target = nodeId(2)
+const named = [1, 2, 3].map((id) => ({ id: nodeId(id), name: `a${id}` }))
+const fenceProblemsHere = (device: FenceDevice) => problemsAmong(device, named)
 
 /** Side by side, because the agents wait for seconds. Each test has a controller of its own. */
 describe.concurrent("[S15] a fence device", () => {
@@ -49,7 +51,7 @@ describe.concurrent("[S15] a fence device", () => {
   })
 
   it.for(unfencingAgents)("whose agent %s needs unfencing is refused", async (agent) => {
-    const problems = await fenceProblemsHere({ agent, parameters: {}, secretsFile: undefined } as FenceDevice)
+    const problems = await fenceProblemsHere({ agent, parameters: {}, nodes: [] } as unknown as FenceDevice)
     expect(problems).toContainEqual(expect.stringContaining(`${agent} needs unfencing`))
   })
 
@@ -80,7 +82,10 @@ describe.concurrent("[S15] a fence device", () => {
     const parameters = { ...shared.parameters, port_as_ip: "1" }
     expect(await fenceProblemsHere({ ...shared, parameters })).toEqual([])
     expect(await fenceProblemsHere({ ...shared, nodes: nodes.slice(1) })).toEqual([])
-    expect(await fenceProblemsHere({ ...shared, agent: "fence_apc", parameters: {} })).toEqual([])
+    expect(await fenceProblemsHere({ ...shared, agent: "fence_apc" })).toEqual([])
+    expect(await fenceProblemsHere({ ...shared, agent: "fence_apc", parameters: { login: "ha" } })).toEqual([
+      "fence_apc: parameter ip is required",
+    ])
   })
 
   it("with `reboot` is on again afterwards", async () => {
@@ -165,10 +170,13 @@ async function rack() {
   }
   const devices = (list: readonly FenceDevice[]) => {
     const made = new FenceDevices({
-      devices: list,
+      config: { fences: list, nodes: named, timings: { lease: millis(400) } },
       self: nodeId(1),
       log: (...line) => logged.push(line),
-      emit: (event) => events.push(event),
+      emit: (event) => {
+        if (event.kind === "fence-ready") made.permit(event.operation, inMilliseconds(20_000))
+        else if (event.kind !== "fence-device-checked" || event.problem !== undefined) events.push(event)
+      },
     })
     undone.push(() => made.close())
     return { start: () => made.start(), fence: (operation: number) => made.fence(operation, target) }

@@ -97,7 +97,8 @@ async function findingsHere(whole: ClusterConfig, node: string | undefined): Pro
   for (const device of fences) {
     const subject = `fence device ${device.name}`
     readSecrets(device, (text) => findings.push({ level: "warning", subject, text }))
-    for (const text of await fenceProblemsHere(device)) findings.push({ level: "problem", subject, text })
+    for (const text of await fenceProblemsHere(device, config.nodes))
+      findings.push({ level: "problem", subject, text })
   }
   const checks = node === undefined ? (whole.checks ?? []) : checksOn(whole, findSelf(whole, node).id)
   for (const check of checks)

@@ -62,7 +62,7 @@ export const serviceChecks: readonly Check[] = [
       )
       if (devices.length === 0) return []
       const findings = devices.map(async (device) =>
-        (await fenceProblemsHere(device)).map((text) =>
+        (await fenceProblemsHere(device, node?.config.nodes ?? [])).map((text) =>
           problem(
             machine,
             `fence device ${device.name}: ${text}`,

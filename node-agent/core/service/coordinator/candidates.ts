@@ -18,6 +18,7 @@ import { furthestOf, replicaObstacle } from "../replicas/candidates.ts"
 import type { Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { pauseOf } from "./failures.ts"
+import { isBeingFenced } from "./fence-calls.ts"
 import type { ExcludedNode, Exclusion, Reason } from "./reasons.ts"
 
 export interface Candidacy {
@@ -99,7 +100,7 @@ export function obstacleBesideData(
   if (!view.members.includes(member)) return { code: "offline" }
   if (view.departing.includes(member)) return { code: "leaving" }
   if (isBeingRemoved(view, member)) return { code: "being-removed" }
-  if (member === candidacy.condemned) return { code: "being-fenced" }
+  if (member === candidacy.condemned || isBeingFenced(node, member)) return { code: "being-fenced" }
   if (node.ordered.standby?.includes(member)) return { code: "standby" }
   const failures = failuresOn(record, member)
   const left = elapsed(now, pauseOf(node, service.name, member))

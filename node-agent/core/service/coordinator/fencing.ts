@@ -4,15 +4,20 @@
  * A device's confirmation of `off` is treated like an operator's (SPEC S5). It covers only what was known
  * when the device was called, because the node may have acted since.
  *
- * Two partitions never fence each other, because only a quorate membership calls a device.
+ * Each level of devices asks again before it acts, and gets its permit only in a step in which the
+ * coordinator has quorum and still needs the node off (SPEC S40).
  */
 
-import { after, type Instant, millis, type NodeId, ringKey } from "../../../../protocol/units.ts"
-import { order } from "../../ring/token.ts"
-import type { Vouched } from "../../step/events.ts"
+import { outlasted } from "../../../../protocol/handover.ts"
+import { after, type Instant, type Millis, millis, type NodeId, ringKey } from "../../../../protocol/units.ts"
+import { announcesFencing } from "../../../../protocol/version.ts"
+import { beginAct } from "../../quorum/view.ts"
+import { order, ringVersion } from "../../ring/token.ts"
+import type { NodeEvent, Vouched } from "../../step/events.ts"
 import { report } from "../../step/notices.ts"
 import { log, nameOf, withEntry, withoutEntry } from "../../step/step.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
+import { expireCalls, learnCall, type ReportedCall } from "./fence-calls.ts"
 
 /** The scope of a confirmation given now: the node's known incarnations, and the ticket epochs. */
 export function vouchedNow(node: ServiceState, target: NodeId): Vouched {
@@ -40,6 +45,12 @@ export interface FenceAttempt {
   readonly failures: number
   /** When a failed attempt is repeated. */
   readonly again: Instant
+  /** Why the last attempt failed. */
+  readonly error: string | undefined
+  /** A level that waits for its permit, which it gets once all members know of the call. */
+  readonly request:
+    | { readonly stage: "ready" | "announcing" | "announced"; readonly duration: Millis }
+    | undefined
 }
 
 /** Time in ms for a node that booted together with this one to appear (Pacemaker: `dc-deadtime`). */
@@ -65,8 +76,77 @@ export function hasDevice({ config }: ServiceState, target: NodeId): boolean {
 /** Called in each step of the coordinator while these nodes block a service. */
 export function fenceNodes(step: ServiceStep, targets: readonly NodeId[]): void {
   for (const target of targets) {
-    if (isFenceable(step.node, target) && isDue(step, target)) begin(step, target)
+    if (!isFenceable(step.node, target) || isComingUp(step.node, target, step.now)) continue
+    const attempt = attemptOf(step.node, target)
+    if (attempt?.outcome === "awaited") permit(step, attempt)
+    else if (isDue(step, target)) begin(step, target)
   }
+}
+
+export function onFenceReady(node: ServiceState, operation: number, duration: Millis): void {
+  const attempt = node.fencing.find((each) => each.operation === operation)
+  if (attempt !== undefined) replace(node, { ...attempt, request: { stage: "ready", duration } })
+}
+
+/** Time in ms in which the control process has to use a permit. */
+const permitTime = millis(2_000)
+
+/** The attempt is bound to this membership, because the devices act and answer only after this step. */
+function permit(step: ServiceStep, attempt: FenceAttempt): void {
+  const { node, now } = step
+  const { request, operation } = attempt
+  if (request === undefined || request.stage === "announcing") return
+  const bound = { ...attempt, ring: ringOf(node), vouched: vouchedNow(node, attempt.node) }
+  const isKnown = request.stage === "announced" && attempt.ring === bound.ring
+  if (isKnown || ringVersion(node) < announcesFencing) {
+    replace(node, { ...bound, request: undefined })
+    step.effects.push({ kind: "permit-fence", operation, deadline: after(now, permitTime) })
+    return
+  }
+  const { lease, rho } = node.config.timings
+  // Members count from their receipt, which is up to two rotations of the token before the permit.
+  const remaining = millis(Math.ceil(outlasted(millis(2 * lease + permitTime + request.duration), rho)))
+  replace(node, { ...bound, request: { ...request, stage: "announcing" } })
+  order(step, { kind: "fencing", node: attempt.node, remaining })
+}
+
+export function onCallDelivered(step: ServiceStep, call: ReportedCall): void {
+  const { node } = step
+  learnCall(step, call)
+  const attempt = attemptOf(node, call.node)
+  if (call.caller === node.self.id && call.remaining > 0 && attempt?.request?.stage === "announcing")
+    replace(node, { ...attempt, request: { ...attempt.request, stage: "announced" } })
+}
+
+/** Runs after the coordinator. A request that it has not taken up has lost its reason or its right. */
+export function dropFenceRequests(step: ServiceStep): void {
+  const { node } = step
+  for (const attempt of node.fencing) {
+    const { request, operation, ring } = attempt
+    if (request === undefined || (request.stage === "announcing" && ring === ringOf(node))) continue
+    forget(node, attempt)
+    log(step, "info", "fence-dropped", { target: nameOf(node, attempt.node) })
+    step.effects.push({ kind: "permit-fence", operation, deadline: undefined })
+  }
+}
+
+/** Only a confirmation ends a call early. After a failure, the device may still carry out the command. */
+export function endFenceCalls(step: ServiceStep): void {
+  const { node, now } = step
+  expireCalls(step)
+  for (const attempt of node.fencing) {
+    const { outcome, node: target, operation } = attempt
+    if (outcome === "failed" && isObsolete(node, attempt, now)) forget(node, attempt)
+    if (outcome !== "confirmed" || node.membership.kind !== "operational") continue
+    const isOpen = node.fenceCalls.some((call) => call.node === target && call.caller === node.self.id)
+    if (isOpen && ringVersion(node) >= announcesFencing && beginAct(node, `fenced:${operation}`))
+      order(step, { kind: "fencing", node: target, remaining: millis(0) })
+  }
+}
+
+/** Whether the node has rejoined since the attempt failed, or no retry has been needed for a long time. */
+function isObsolete(node: ServiceState, { node: target, ring, again }: FenceAttempt, now: Instant): boolean {
+  return (ring !== ringOf(node) && node.view?.members.includes(target) === true) || now > again + retryMax
 }
 
 /** Whether an operator has to act, because the node has no fence device or an attempt has failed. */
@@ -79,7 +159,7 @@ export function onFenceConfirmed(step: ServiceStep, operation: number): void {
   const { node } = step
   const attempt = node.fencing.find((each) => each.operation === operation)
   if (attempt === undefined) return
-  replace(node, { ...attempt, outcome: "confirmed" })
+  replace(node, { ...attempt, outcome: "confirmed", failures: 0, error: undefined })
   report(step, "fence-confirmed", nameOf(node, attempt.node), "its fence device turned it off")
   // A newer membership calls the device again if it still needs the confirmation, and gets a quick answer.
   // The same applies after a member was fenced (SPEC S24).
@@ -98,6 +178,8 @@ export function onFenceFailed(step: ServiceStep, operation: number, reason: stri
   replace(node, {
     ...attempt,
     outcome: "failed",
+    error: reason,
+    request: undefined,
     failures: attempt.failures + 1,
     again: after(now, millis(wait)),
   })
@@ -105,37 +187,40 @@ export function onFenceFailed(step: ServiceStep, operation: number, reason: stri
 }
 
 /** Reports each device that fails, and reports when all devices respond again. */
-export function onDeviceChecked(step: ServiceStep, device: string, problem: string | undefined): void {
+export function onDeviceChecked(
+  step: ServiceStep,
+  { device, node: target, problem }: NodeEvent & { readonly kind: "fence-device-checked" },
+): void {
   const { node } = step
-  const before = node.deadDevices.size
+  const key = plugKey(device, target)
+  if (problem === node.deadDevices.get(key)) return
   node.deadDevices =
-    problem === undefined
-      ? withoutEntry(node.deadDevices, device)
-      : withEntry(node.deadDevices, device, problem)
-  if (problem !== undefined) report(step, "fence-device-failed", node.self.name, `${device}: ${problem}`)
-  else if (before > 0 && node.deadDevices.size === 0) report(step, "fence-device-ok", node.self.name, device)
+    problem === undefined ? withoutEntry(node.deadDevices, key) : withEntry(node.deadDevices, key, problem)
+  const plug = target === undefined ? "" : `${nameOf(node, target)}: `
+  if (problem !== undefined)
+    report(step, "fence-device-failed", node.self.name, `${device}: ${plug}${problem}`)
+  else if (node.deadDevices.size === 0) report(step, "fence-device-ok", node.self.name, device)
+}
+
+/** Identifies a node's plug, or without a node the whole device. */
+export function plugKey(device: string, target: NodeId | undefined): string {
+  return target === undefined ? device : `${device}:${target}`
 }
 
 /** When attempts become due, if a service is still blocked then. */
 export function nextFencing(node: ServiceState): readonly Instant[] {
-  const ring = ringOf(node)
-  const again = node.fencing
-    .filter((attempt) => attempt.ring === ring && attempt.outcome === "failed")
-    .map((attempt) => attempt.again)
+  const again = node.fencing.filter((attempt) => attempt.outcome === "failed").map((attempt) => attempt.again)
   return [...again, node.unseenFencedFrom]
 }
 
-/** One attempt at a time. After a confirmation, another attempt is due only if it would vouch for more. */
+/** After a confirmation, another attempt is due only if it would vouch for more. */
 function isDue({ node, now }: ServiceStep, target: NodeId): boolean {
   const vouched = vouchedNow(node, target)
   if (vouched.incarnation === 0 && now < node.unseenFencedFrom) return false
-  if (isComingUp(node, target, now)) return false
-  const attempt = node.fencing.find((each) => each.node === target)
+  const attempt = attemptOf(node, target)
   if (attempt === undefined) return true
-  if (attempt.outcome === "awaited") return false
-  if (attempt.ring !== ringOf(node)) return true
   if (attempt.outcome === "failed") return attempt.again <= now
-  return !isSame(attempt.vouched, vouched)
+  return attempt.ring !== ringOf(node) || !isSame(attempt.vouched, vouched)
 }
 
 /**
@@ -162,7 +247,7 @@ function begin(step: ServiceStep, target: NodeId): void {
   const { node, now } = step
   const operation = node.nextOperation
   node.nextOperation += 1
-  const failures = attemptOf(node, target)?.failures ?? 0
+  const { failures = 0, error } = attemptOf(node, target) ?? {}
   replace(node, {
     node: target,
     operation,
@@ -171,9 +256,11 @@ function begin(step: ServiceStep, target: NodeId): void {
     vouched: vouchedNow(node, target),
     failures,
     again: now,
+    error,
+    request: undefined,
   })
   if (failures === 0) report(step, "fence-needed", nameOf(node, target), "asked its fence device")
-  else log(step, "info", "fence-again", { node: nameOf(node, target), failures })
+  else log(step, "info", "fence-again", { target: nameOf(node, target), failures })
   step.effects.push({ kind: "fence-node", operation, node: target })
 }
 
@@ -187,10 +274,12 @@ function isSame(a: Vouched, b: Vouched): boolean {
   )
 }
 
-/** The attempt of the current membership. */
 function attemptOf(node: ServiceState, target: NodeId): FenceAttempt | undefined {
-  const ring = ringOf(node)
-  return node.fencing.find((each) => each.node === target && each.ring === ring)
+  return node.fencing.find((each) => each.node === target)
+}
+
+function forget(node: ServiceState, attempt: FenceAttempt): void {
+  node.fencing = node.fencing.filter((each) => each !== attempt)
 }
 
 /** Keeps the newest attempt for each node. */

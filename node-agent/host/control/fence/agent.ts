@@ -14,6 +14,14 @@ import { endGroup } from "../../programs/processes.ts"
 
 export type FenceAction = "on" | "off" | "status" | "monitor"
 
+export type Power = "on" | "off"
+
+/** The options that select a node on a device with several outlets. */
+export interface Target {
+  readonly plug?: string
+  readonly nodename?: string
+}
+
 export const fenceProgram = (agent: string): string => `/usr/sbin/${agent}`
 
 /** FenceAgentAPI: exit status of `status` if the plug is off. */
@@ -22,25 +30,25 @@ const offStatus = 2
 const shownMax = 2_000
 const printedMax = 16_000
 
-/** `plug` selects the node on a device with several outlets. The error is the reason for the operator. */
+/** Only `status` returns a value. The error is the reason for the operator. */
 export async function runFenceAgent(
   device: FenceDevice,
   action: FenceAction,
-  plug: string | undefined,
-): Promise<Result<undefined, string>> {
+  target: Target,
+): Promise<Result<Power | undefined, string>> {
   const secrets = readSecrets(device)
   if (secrets.kind === "error") return secrets
   const given = Object.entries({ ...device.parameters, ...secrets.value })
   // Agents accept the plug under two names and use the last one. Only the node's own plug may apply.
-  const others = plug === undefined ? given : given.filter(([name]) => name !== "plug" && name !== "port")
-  const options = { ...Object.fromEntries(others), ...(plug === undefined ? {} : { plug }), action }
+  const others =
+    target.plug === undefined ? given : given.filter(([name]) => name !== "plug" && name !== "port")
+  const options = { ...Object.fromEntries(others), ...target, action }
   const { status, printed } = await run(device, options)
-  const expected = action === "status" ? offStatus : 0
-  if (status === expected) return ok(undefined)
+  if (status === 0) return ok(action === "status" ? "on" : undefined)
+  if (status === offStatus && action === "status") return ok("off")
+  const ending = status === undefined ? "not done" : `exit status ${status}`
   const redacted = shown(printed, Object.values(secrets.value))
-  return err(
-    `${device.agent} ${action}: ${describe(action, status)}${redacted === "" ? "" : `: ${redacted}`}`,
-  )
+  return err(`${device.agent} ${action}: ${ending}${redacted === "" ? "" : `: ${redacted}`}`)
 }
 
 interface Ended {
@@ -90,11 +98,6 @@ export function shown(printed: string, secrets: readonly string[]): string {
   return asOneLine(redacted).slice(0, shownMax)
 }
 
-function describe(action: FenceAction, status: number | undefined): string {
-  if (status === undefined) return "not done"
-  return action === "status" && status === 0 ? "still on" : `exit status ${status}`
-}
-
 /** Reads `name=value` lines. Skips empty lines and lines that begin with #. */
 export function readSecrets(
   { secretsFile }: FenceDevice,
@@ -107,7 +110,7 @@ export function readSecrets(
   for (const [index, whole] of text.value.split(/\r\n|\r|\n/).entries()) {
     const line = whole.trim()
     if (line === "" || line.startsWith("#")) continue
-    const [, name, value] = /^([a-z_]+)\s*=\s*(.+)$/.exec(line) ?? []
+    const [, name, value] = /^([a-z_][a-z0-9_]*)\s*=\s*(.+)$/.exec(line) ?? []
     if (name === undefined || value === undefined)
       return err(`${secretsFile}:${index + 1}: expected name=value, for example password=secret`)
     if (/^[“”„‘’‚«»]/.test(value))

@@ -1,9 +1,6 @@
 /**
- * The fence devices that this node may use. They turn nodes off when the core asks. Each device is checked
- * regularly, so wrong credentials are found early and not during a takeover.
- *
- * A device is used only if its last check succeeded. Otherwise it is checked once more when it is needed,
- * because a device that does not work properly may also report a running node as off.
+ * The fence devices that this node may use. They turn nodes off when the core asks, and each level needs the
+ * core's permit again right before it acts (SPEC S40).
  *
  * Levels are tried in order. All devices of a level must confirm, for example two power supplies. They must
  * be off at the same time, because another coordinator may turn the first one on again meanwhile.
@@ -16,60 +13,85 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { canonicalJson } from "../../../../protocol/canonical.ts"
 import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
-import type { NodeId } from "../../../../protocol/units.ts"
+import { type AdjustedInstant, type Millis, millis, type NodeId } from "../../../../protocol/units.ts"
+import { monotonicNow } from "../../kernel/clock.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEvent } from "../messages.ts"
 import { runFenceAgent } from "./agent.ts"
-import { refusalOfDevice } from "./installed.ts"
+import { CheckedDevice } from "./checks.ts"
+import { addressingOf, type NamedNodes } from "./installed.ts"
+
+interface FenceConfig {
+  readonly fences?: readonly FenceDevice[] | undefined
+  readonly nodes: NamedNodes
+  readonly timings: { readonly lease: Millis }
+}
 
 export interface FenceDevicesOptions {
-  readonly devices: readonly FenceDevice[]
+  readonly config: FenceConfig
   readonly self: NodeId
   readonly log: Log
   readonly emit: (event: ControlEvent) => void
   readonly run?: typeof runFenceAgent
-  readonly refusalOf?: typeof refusalOfDevice
+  readonly addressing?: typeof addressingOf
 }
 
 /** The power may go off a moment after the agent has reported success. `confirmPause` is in ms. */
 const confirmAttempts = 5
 const confirmPause = 1_000
 
+/** Time in ms for a new membership to form and to show in the status, beyond the leases. */
+const lossMargin = 3_000
+
+type Checked = Extract<ControlEvent, { kind: "fence-device-checked" }>
+
 export class FenceDevices {
   readonly #options: FenceDevicesOptions
-  readonly #run: typeof runFenceAgent
-  #devices: readonly FenceDevice[]
-  readonly #timers = new Set<NodeJS.Timeout>()
-  readonly #problems = new Map<string, string>()
-  /** Devices whose last check succeeded. */
-  readonly #usable = new WeakSet<FenceDevice>()
+  #config: FenceConfig
+  #devices: readonly CheckedDevice[]
+  #members = new Map<NodeId, symbol>()
+  readonly #results = new Map<string, Checked>()
+  readonly #awaitedPermits = new Map<number, (deadline: AdjustedInstant | undefined) => void>()
 
   constructor(options: FenceDevicesOptions) {
     this.#options = options
-    this.#run = options.run ?? runFenceAgent
-    this.#devices = options.devices
+    this.#config = options.config
+    this.#devices = (options.config.fences ?? []).map((device) => this.#create(device))
   }
 
-  /** Starts the regular checks. A device that only turns off this node is checked by the other nodes. */
+  /** Starts the regular checks. */
   start(): void {
-    for (const device of this.#devices) {
-      if (device.nodes.some(({ node }) => node !== this.#options.self)) void this.#watch(device)
-    }
+    for (const device of this.#devices) void device.watch()
   }
 
-  /** Replaces the devices and checks all of them. Operations in progress finish with the old devices. */
-  configure(devices: readonly FenceDevice[]): void {
-    if (canonicalJson(devices) === canonicalJson(this.#devices)) return
-    this.close()
-    this.#devices = devices
-    for (const name of [...this.#problems.keys()])
-      if (!devices.some((device) => device.name === name)) this.#note(name, undefined)
-    this.start()
+  /** Checks new and changed devices at once. The others keep what their checks have found. */
+  configure(config: FenceConfig): void {
+    const [before, fences] = [this.#devices, config.fences ?? []]
+    this.#config = config
+    this.#devices = fences.map(
+      (device) =>
+        before.find((each) => canonicalJson(each.config) === canonicalJson(device)) ?? this.#create(device),
+    )
+    for (const device of before) if (!this.#devices.includes(device)) device.close()
+    for (const result of this.#results.values()) {
+      const nodes = fences.find(({ name }) => name === result.device)?.nodes ?? []
+      if (!nodes.some(({ node }) => node !== this.#options.self && node === (result.node ?? node)))
+        this.#note({ ...result, problem: undefined })
+    }
+    for (const device of this.#devices) if (!before.includes(device)) void device.watch()
+  }
+
+  /** Takes the names of the ring's current members. */
+  see(members: readonly string[]): void {
+    const before = this.#members
+    const ids = this.#config.nodes.filter(({ name }) => members.includes(name)).map(({ id }) => id)
+    this.#members = new Map(ids.map((id) => [id, before.get(id) ?? Symbol()]))
+    for (const id of ids) if (!before.has(id)) for (const device of this.#devices) device.onJoined(id)
   }
 
   /** Turns a node off and emits the outcome. */
   async fence(operation: number, node: NodeId): Promise<void> {
-    const outcome = await this.#turnOff(node)
+    const outcome = await this.#turnOff(operation, node)
     this.#options.emit(
       outcome.kind === "ok"
         ? { kind: "fence-confirmed", operation }
@@ -78,96 +100,120 @@ export class FenceDevices {
     if (outcome.kind === "ok") await this.#turnOn(outcome.value, node)
   }
 
+  /** The core's answer to `fence-ready`. */
+  permit(operation: number, deadline: AdjustedInstant | undefined): void {
+    this.#awaitedPermits.get(operation)?.(deadline)
+    this.#awaitedPermits.delete(operation)
+  }
+
   close(): void {
-    for (const timer of this.#timers) clearTimeout(timer)
-    this.#timers.clear()
+    for (const device of this.#devices) device.close()
+  }
+
+  #create(device: FenceDevice): CheckedDevice {
+    const { self, run = runFenceAgent, addressing = addressingOf } = this.#options
+    return new CheckedDevice(device, {
+      self,
+      run,
+      addressing: () => addressing(device, this.#config.nodes),
+      presence: (node) => this.#members.get(node),
+      lossTime: () => 2 * this.#config.timings.lease + lossMargin,
+      report: (node, problem) =>
+        this.#note({ kind: "fence-device-checked", device: device.name, node, problem }),
+    })
   }
 
   /** Returns the devices that turned the node off. */
-  async #turnOff(node: NodeId): Promise<Result<readonly FenceDevice[], string>> {
-    const devices = this.#devices.filter((device) => device.nodes.some((each) => each.node === node))
-    const levels = [...new Set(devices.map(({ level }) => level))].sort((a, b) => a - b)
+  async #turnOff(operation: number, node: NodeId): Promise<Result<readonly CheckedDevice[], string>> {
+    const devices = this.#devicesOf(node)
+    const levels = [...new Set(devices.map(({ config }) => config.level))].sort((a, b) => a - b)
     const failures: string[] = []
     for (const level of levels) {
-      const together = devices.filter((device) => device.level === level)
-      const unverified = together.filter((device) => !this.#usable.has(device))
-      const failed = await failuresOf(unverified, (device) => this.#check(device))
-      if (failed.length === 0)
-        failed.push(...(await failuresOf(together, (device) => this.#turnOneOff(device, node))))
+      const together = devices.filter(({ config }) => config.level === level)
+      const failed = await failuresOf(together, (device) => device.verify(node))
+      if (failed.length === 0) {
+        const deadline = await this.#awaitPermit(operation, together)
+        if (deadline === undefined || monotonicNow() >= deadline) return err("the right to fence has ended")
+        const current = this.#devicesOf(node)
+        if (current.length !== devices.length || current.some((each) => !devices.includes(each)))
+          return err("its fence devices were changed meanwhile")
+        failed.push(...(await failuresOf(together, (device) => turnOneOff(device, node))))
+      }
       if (failed.length === 0 && together.length > 1)
-        failed.push(...(await failuresOf(together, (device) => this.#status(device, node))))
+        failed.push(...(await failuresOf(together, (device) => confirmOff(device, node))))
       if (failed.length === 0) return ok(together)
       failures.push(...failed)
-      this.#options.log("warn", "fence-level-failed", { node, fence_level: level, reason: failed.join("; ") })
+      this.#warn("fence-level-failed", node, { fence_level: level, reason: failed.join("; ") })
     }
     return err(failures.length === 0 ? "no device is configured for it" : failures.join("; "))
   }
 
-  async #turnOneOff(device: FenceDevice, node: NodeId): Promise<Result<undefined, string>> {
-    if (device.delay > 0) await sleep(device.delay)
-    const off = await this.#run(device, "off", plugOf(device, node))
-    if (off.kind === "error") return off
-    let status = await this.#status(device, node)
-    for (let attempt = 1; status.kind === "error" && attempt < confirmAttempts; attempt += 1) {
-      await sleep(confirmPause)
-      status = await this.#status(device, node)
-    }
-    return status
+  #devicesOf(node: NodeId): readonly CheckedDevice[] {
+    return this.#devices.filter(({ config }) => config.nodes.some((each) => each.node === node))
   }
 
-  #status(device: FenceDevice, node: NodeId): Promise<Result<undefined, string>> {
-    return this.#run(device, "status", plugOf(device, node))
+  /** A level waits for its longest delay, so that a dropped request leaves no power supply off. */
+  async #awaitPermit(
+    operation: number,
+    level: readonly CheckedDevice[],
+  ): Promise<AdjustedInstant | undefined> {
+    await sleep(Math.max(...level.map(({ config }) => config.delay)))
+    const duration = millis(
+      Math.max(...level.map(({ config }) => config.timeout)) + confirmAttempts * confirmPause,
+    )
+    return await new Promise((resolve) => {
+      this.#awaitedPermits.set(operation, resolve)
+      this.#options.emit({ kind: "fence-ready", operation, duration })
+    })
   }
 
-  async #turnOn(devices: readonly FenceDevice[], node: NodeId): Promise<void> {
-    for (const device of devices.filter(({ action }) => action === "reboot")) {
-      const outcome = await this.#run(device, "on", plugOf(device, node))
+  async #turnOn(devices: readonly CheckedDevice[], node: NodeId): Promise<void> {
+    for (const device of devices.filter(({ config }) => config.action === "reboot")) {
+      const outcome = await device.run("on", node)
       if (outcome.kind === "error")
-        this.#options.log("warn", "fence-on-failed", { node, device: device.name, reason: outcome.error })
+        this.#warn("fence-on-failed", node, { device: device.config.name, reason: outcome.error })
     }
   }
 
-  async #watch(device: FenceDevice): Promise<void> {
-    await this.#check(device)
-    if (!this.#devices.includes(device)) return
-    const timer = setTimeout(() => {
-      this.#timers.delete(timer)
-      void this.#watch(device)
-    }, device.monitorInterval)
-    this.#timers.add(timer)
+  #warn(event: string, node: NodeId, fields: Readonly<Record<string, string | number>>): void {
+    const target = this.#config.nodes.find(({ id }) => id === node)?.name ?? node
+    this.#options.log("warn", event, { target, ...fields })
   }
 
-  async #check(device: FenceDevice): Promise<Result<undefined, string>> {
-    const { refusalOf = refusalOfDevice } = this.#options
-    const refusal = this.#usable.has(device) ? undefined : await refusalOf(device)
-    const outcome = refusal === undefined ? await this.#run(device, "monitor", undefined) : err(refusal)
-    if (outcome.kind === "ok") this.#usable.add(device)
-    else this.#usable.delete(device)
-    if (this.#devices.includes(device))
-      this.#note(device.name, outcome.kind === "ok" ? undefined : outcome.error)
-    return outcome
+  /** Emits changes, and each first result, because the core may know an earlier control process's problem. */
+  #note(result: Checked): void {
+    const key = `${result.device} ${result.node}`
+    const last = this.#results.get(key)
+    this.#results.set(key, result)
+    if (last === undefined || last.problem !== result.problem) this.#options.emit(result)
   }
+}
 
-  /** Emits changes only. */
-  #note(device: string, problem: string | undefined): void {
-    if (problem === this.#problems.get(device)) return
-    if (problem === undefined) this.#problems.delete(device)
-    else this.#problems.set(device, problem)
-    this.#options.emit({ kind: "fence-device-checked", device, problem })
+async function turnOneOff(device: CheckedDevice, node: NodeId): Promise<Result<unknown, string>> {
+  const off = await device.run("off", node)
+  if (off.kind === "error") return off
+  let status = await confirmOff(device, node)
+  for (let attempt = 1; status.kind === "error" && attempt < confirmAttempts; attempt += 1) {
+    await sleep(confirmPause)
+    status = await confirmOff(device, node)
   }
+  return status
+}
+
+async function confirmOff(device: CheckedDevice, node: NodeId): Promise<Result<unknown, string>> {
+  const status = await device.run("status", node)
+  return status.kind === "ok" && status.value !== "off"
+    ? err(`${device.config.agent} status: still on`)
+    : status
 }
 
 /** The reason for each failure, prefixed with the name of its device. */
 async function failuresOf(
-  devices: readonly FenceDevice[],
-  work: (device: FenceDevice) => Promise<Result<undefined, string>>,
+  devices: readonly CheckedDevice[],
+  work: (device: CheckedDevice) => Promise<Result<unknown, string>>,
 ): Promise<string[]> {
   const outcomes = await Promise.all(devices.map(work))
   return outcomes.flatMap((outcome, index) =>
-    outcome.kind === "ok" ? [] : [`${devices[index]?.name}: ${outcome.error}`],
+    outcome.kind === "ok" ? [] : [`${devices[index]?.config.name}: ${outcome.error}`],
   )
-}
-
-function plugOf(device: FenceDevice, node: NodeId): string | undefined {
-  return device.nodes.find((each) => each.node === node)?.plug
 }

@@ -74,7 +74,7 @@ export async function checkMachine(
         return [...problems, ...warnings]
       }),
     ...fences.map(async (device) =>
-      (await fenceProblemsHere(device)).map(
+      (await fenceProblemsHere(device, config.nodes)).map(
         (text): MachineFinding => ({
           level: "problem",
           subject: `fence device ${device.name}`,

@@ -4,12 +4,12 @@ import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
 import { type FenceAction, runFenceAgent, shown } from "../../../../node-agent/host/control/fence/agent.ts"
 import { FenceDevices } from "../../../../node-agent/host/control/fence/devices.ts"
-import { problemsOfAgent } from "../../../../node-agent/host/control/fence/installed.ts"
+import { addressingIn, problemsOfAgent } from "../../../../node-agent/host/control/fence/installed.ts"
 import type { ControlEvent } from "../../../../node-agent/host/control/messages.ts"
 import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok } from "../../../../protocol/result.ts"
 import { millis, nodeId } from "../../../../protocol/units.ts"
-import { eventually } from "../fixtures.ts"
+import { eventually, inMilliseconds } from "../fixtures.ts"
 
 it("output of a fence agent is shown on one line without secrets, wherever it was cut off", () => {
   expect(shown("login\n  with hunter2 failed\n", ["hunter2"])).toBe("login; with *** failed")
@@ -46,7 +46,7 @@ it("[S15] the plug of a node is not replaced by one among the parameters or secr
     timeout: millis(30_000),
   }
   const inputFor = async (plug: string | undefined): Promise<string> => {
-    expect(await runFenceAgent(device, "off", plug)).toEqual(ok(undefined))
+    expect(await runFenceAgent(device, "off", plug === undefined ? {} : { plug })).toEqual(ok(undefined))
     return readFileSync(`${program}.input`, "utf8")
   }
   expect(await inputFor("4")).toBe("password=x\nplug=4\naction=off\n")
@@ -54,124 +54,175 @@ it("[S15] the plug of a node is not replaced by one among the parameters or secr
 })
 
 it("[S15] two devices of one level confirm only if both are off at the same time", async () => {
-  const on = new Set<string>()
-  const events: ControlEvent[] = []
-  let rivalComes = true
-  const devices = new FenceDevices({
-    devices: [deviceOf("left"), deviceOf("right")],
-    self: nodeId(1),
-    log: () => undefined,
-    emit: (event) => events.push(event),
-    refusalOf: async () => undefined,
-    // Two power supplies. Another coordinator turns the first one on again in between.
-    run: async ({ name }, action: FenceAction) => {
-      if (action === "off") on.delete(name)
-      const isOff = !on.has(name)
-      if (action === "status" && name === "left" && rivalComes) {
-        rivalComes = false
-        on.add("left")
-      }
-      return action !== "status" || isOff ? ok(undefined) : err("still on")
-    },
-  })
-  await devices.fence(1, nodeId(2))
-  await devices.fence(2, nodeId(2))
-  expect(events).toEqual([
-    { kind: "fence-failed", operation: 1, reason: "left: still on" },
-    { kind: "fence-confirmed", operation: 2 },
-  ])
+  // Two power supplies. Another coordinator turns the first one on again in between.
+  let asked = 0
+  const { fence } = rack([deviceOf("left"), deviceOf("right")], (call) =>
+    call === "left status a2" && ++asked === 2 ? ok("on") : undefined,
+  )
+  expect(await fence()).toBe("left: fence_any status: still on")
+  expect(await fence()).toBe("confirmed")
 })
 
 it("[S15] a later level is tried when one of an earlier level fails; all of one level must confirm", async () => {
-  const events: ControlEvent[] = []
-  const turnedOff: string[] = []
-  const logged: object[] = []
-  const devices = new FenceDevices({
-    devices: ["dead", "first"].map((name) => deviceOf(name)),
-    self: nodeId(1),
-    log: (level, event, fields) => logged.push({ level, event, ...fields }),
-    emit: (event) => events.push(event),
-    refusalOf: async () => undefined,
-    run: async ({ name }, action) => {
-      if (name === "dead") return err("no answer")
-      if (action === "off") turnedOff.push(name)
-      return ok(undefined)
-    },
+  const first = [deviceOf("dead"), deviceOf("first")]
+  const { fence, devices, offs, logged } = rack(first, failing("dead"))
+  expect(await fence()).toBe("dead: no answer")
+  devices.configure(
+    configOf([...first, ...["left", "right"].map((name) => ({ ...deviceOf(name), level: 2 }))]),
+  )
+  expect(await fence()).toBe("confirmed")
+  expect(offs()).toEqual(["left off a2", "right off a2"])
+  expect(logged[0]).toEqual({
+    event: "fence-level-failed",
+    target: "a2",
+    fence_level: 1,
+    reason: "dead: no answer",
   })
-  onTestFinished(() => devices.close())
-  await devices.fence(1, nodeId(2))
-  const later = ["left", "right"].map((name) => ({ ...deviceOf(name), level: 2 }))
-  devices.configure([deviceOf("dead"), deviceOf("first"), ...later])
-  await devices.fence(2, nodeId(2))
-  expect(events.filter(({ kind }) => kind !== "fence-device-checked")).toEqual([
-    { kind: "fence-failed", operation: 1, reason: "dead: no answer" },
-    { kind: "fence-confirmed", operation: 2 },
-  ])
-  expect(turnedOff).toEqual(["left", "right"])
-  expect(logged[0]).toMatchObject({ level: "warn", event: "fence-level-failed", fence_level: 1 })
 })
 
-it("[LC10] other devices are checked immediately, and a problem ends with its device", async () => {
-  const events: ControlEvent[] = []
-  const checked: string[] = []
-  const devices = new FenceDevices({
-    devices: [deviceOf("left"), deviceOf("right")],
-    self: nodeId(1),
-    log: () => undefined,
-    emit: (event) => events.push(event),
-    refusalOf: async () => undefined,
-    run: async ({ name }) => {
-      checked.push(name)
-      return name === "left" ? err("no answer") : ok(undefined)
-    },
-  })
-  onTestFinished(() => devices.close())
+it("[LC10] new devices are checked immediately, and a problem ends with its device", async () => {
+  const { fence, devices, calls, problems } = rack([deviceOf("left"), deviceOf("right")], failing("left"))
   devices.start()
-  await eventually(() => events.length === 1)
-  devices.configure([deviceOf("left"), deviceOf("right")])
-  expect(checked).toEqual(["left", "right"])
-  devices.configure([deviceOf("right"), deviceOf("new")])
-  await eventually(() => checked.length === 4)
-  expect(checked).toEqual(["left", "right", "right", "new"])
-  expect(events).toEqual([
-    { kind: "fence-device-checked", device: "left", problem: "no answer" },
-    { kind: "fence-device-checked", device: "left", problem: undefined },
-  ])
-  await devices.fence(1, nodeId(2))
-  expect(events.at(-1)).toEqual({ kind: "fence-confirmed", operation: 1 })
+  await eventually(() => calls.length === 3)
+  expect(problems()).toEqual(["left: no answer"])
+  devices.configure(configOf([deviceOf("right"), deviceOf("new")]))
+  await eventually(() => calls.length >= 5)
+  expect(calls.slice(3)).toEqual(["new monitor", "new status a2"])
+  expect(problems()).toEqual([])
+  expect(await fence()).toBe("confirmed")
 })
 
 it("[S15] a device whose check fails is not used, although it would confirm, until a check succeeds", async () => {
-  const events: ControlEvent[] = []
-  const actions: FenceAction[] = []
   let isWorking = false
+  const { fence, calls, problems } = rack([deviceOf("pdu")], (call) =>
+    isWorking ? undefined : failing("monitor")(call),
+  )
+  expect(await fence()).toBe("pdu: no answer")
+  expect(problems()).toEqual(["pdu: no answer"])
+  isWorking = true
+  expect([await fence(), await fence()]).toEqual(["confirmed", "confirmed"])
+  expect(problems()).toEqual([])
+  expect(calls.map((call) => call.split(" ")[1])).toEqual([
+    "monitor",
+    "monitor",
+    "off",
+    "status",
+    "off",
+    "status",
+  ])
+})
+
+it.each([undefined, -1])(
+  "[S40] each level needs its own permit, and does not act on one for %s ms",
+  async (time) => {
+    const { fence, offs, permits } = rack(
+      [deviceOf("bmc"), { ...deviceOf("pdu"), level: 2 }],
+      failing("bmc off"),
+    )
+    permits.push(20_000, time)
+    expect(await fence()).toBe("the right to fence has ended")
+    expect(offs()).toEqual(["bmc off a2"])
+  },
+)
+
+it("[S40] a device that was removed during its delay is not called", async () => {
+  const { fence, devices, offs } = rack([{ ...deviceOf("pdu"), delay: millis(10) }])
+  const outcome = fence()
+  devices.configure(configOf([]))
+  expect(await outcome).toContain("were changed")
+  expect(offs()).toEqual([])
+})
+
+it("[S42] a wrong plug is found by the regular check, and the device is still used for other nodes", async () => {
+  const { fence, devices, problems } = rack([shared], failing("status a2"))
+  devices.start()
+  await eventually(() => problems().length > 0)
+  expect(problems()).toEqual(["pdu 2: no answer"])
+  expect([await fence(2), await fence(3)]).toEqual(["pdu: no answer", "confirmed"])
+})
+
+it("[S42] a plug that is off while its node stays a member confirms nothing until it was on", async () => {
+  let isOff = true
+  const { fence, devices, calls, problems } = rack([shared], () => (isOff ? ok("off") : undefined))
+  devices.see(["a1", "a3"])
+  devices.start()
+  await eventually(() => calls.length === 3)
+  // a3 has really lost power, and a2 joins after the check.
+  devices.see(["a1", "a2"])
+  await eventually(() => problems().length > 0, 20_000)
+  expect(problems()).toEqual([expect.stringMatching(/^pdu 2: .*off while the node was running/)])
+  devices.see(["a1"])
+  expect([await fence(2), await fence(3)]).toEqual([expect.stringContaining("check the plug"), "confirmed"])
+  isOff = false
+  expect(await fence(2)).toBe("confirmed")
+}, 30_000)
+
+it.each([
+  [["plug"], {}, { plug: "a2" }],
+  [["nodename"], {}, { nodename: "a2" }],
+  [[], {}, {}],
+  [["plug"], { port: "3" }, expect.stringContaining("same machine")],
+  [["plug", "port_as_ip"], {}, expect.stringContaining("same machine")],
+])(
+  "[S42] without plugs, an agent with the parameters %j and the values %j",
+  (names, parameters, expected) => {
+    const found = addressingIn({ ...shared, parameters }, nodes, {}, metadataWith(names))
+    expect(found.kind === "ok" ? found.value.targets.get(nodeId(2)) : found.error).toEqual(expected)
+  },
+)
+
+const nodes = [1, 2, 3].map((id) => ({ id: nodeId(id), name: `a${id}` }))
+const shared = { ...deviceOf("pdu"), nodes: nodes.map(({ id }) => ({ node: id, plug: undefined })) }
+const configOf = (fences: readonly FenceDevice[]) => ({ fences, nodes, timings: { lease: millis(1) } })
+const failing = (part: string) => (call: string) => (call.includes(part) ? err("no answer") : undefined)
+
+function metadataWith(names: readonly string[]): string {
+  const parameters = names.map((name) => `<parameter name="${name}" required="1"><content/></parameter>`)
+  return `<a>${parameters.join("")}<action name="status"/></a>`
+}
+
+/** The devices of node 1. They work, except for the calls that `answer` answers. */
+function rack(
+  fences: readonly FenceDevice[],
+  answer?: (call: string) => Awaited<ReturnType<typeof runFenceAgent>> | undefined,
+) {
+  const calls: string[] = []
+  const logged: object[] = []
+  const permits: (number | undefined)[] = []
+  const results = new Map<string, string | undefined>()
+  let outcome = ""
+  const emit = (event: ControlEvent): void => {
+    if (event.kind === "fence-ready") {
+      const time = permits.length === 0 ? 20_000 : permits.shift()
+      devices.permit(event.operation, time === undefined ? undefined : inMilliseconds(time))
+    } else if (event.kind === "fence-device-checked")
+      results.set(`${event.device} ${event.node ?? ""}`.trim(), event.problem)
+    else outcome = event.kind === "fence-failed" ? event.reason : "confirmed"
+  }
   const devices = new FenceDevices({
-    devices: [deviceOf("pdu")],
+    config: configOf(fences),
     self: nodeId(1),
-    log: () => undefined,
-    emit: (event) => events.push(event),
-    refusalOf: async () => undefined,
-    run: async (_device, action) => {
-      actions.push(action)
-      return action === "monitor" && !isWorking ? err("no outlets") : ok(undefined)
+    log: (_level, event, fields) => logged.push({ event, ...fields }),
+    emit,
+    addressing: async (device) => addressingIn(device, nodes, {}, metadataWith(["plug"])),
+    run: async ({ name }, action: FenceAction, { plug = "" }) => {
+      const call = `${name} ${action} ${plug}`.trim()
+      calls.push(call)
+      return answer?.(call) ?? ok(calls.includes(`${name} off ${plug}`) ? "off" : "on")
     },
   })
   onTestFinished(() => devices.close())
-  devices.start()
-  await eventually(() => events.length === 1)
-  await devices.fence(1, nodeId(2))
-  isWorking = true
-  await devices.fence(2, nodeId(2))
-  await devices.fence(3, nodeId(2))
-  expect(events).toEqual([
-    { kind: "fence-device-checked", device: "pdu", problem: "no outlets" },
-    { kind: "fence-failed", operation: 1, reason: "pdu: no outlets" },
-    { kind: "fence-device-checked", device: "pdu", problem: undefined },
-    { kind: "fence-confirmed", operation: 2 },
-    { kind: "fence-confirmed", operation: 3 },
-  ])
-  expect(actions).toEqual(["monitor", "monitor", "monitor", "off", "status", "off", "status"])
-})
+  return {
+    devices,
+    calls,
+    logged,
+    permits,
+    offs: () => calls.filter((call) => call.includes(" off ")),
+    problems: () =>
+      [...results].flatMap(([key, problem]) => (problem === undefined ? [] : `${key}: ${problem}`)),
+    fence: (target = 2) => devices.fence(1, nodeId(target)).then(() => outcome),
+  }
+}
 
 function deviceOf(name: string): FenceDevice {
   return {
