@@ -122,15 +122,15 @@ describe("[H7] an OCF agent", () => {
     await outcome(2)
   })
 
-  test("whose parameters it does not know is not started, and says why", async () => {
-    const { runner, outcome, printed } = serviceOf(() => [ocf("dummy", "Dummy", { stat: "/x", fake: "1" })])
-    await eventually(() => printed.length > 0, 10_000)
+  test("whose parameters it does not know is started, with a warning", async () => {
+    const { runner, outcome, printed } = serviceOf((directory) => [
+      ocf("dummy", "Dummy", { stat: "/x", state: join(directory, "state") }),
+    ])
     runner.start(1, "1", soon())
-    const reason = /^start of dummy: ocf:heartbeat:Dummy: no parameter stat; there are fake, .*state/
-    expect(await outcome(1)).toMatchObject({
-      kind: "service-start-failed",
-      reason: expect.stringMatching(reason),
-    })
+    expect(await outcome(1)).toMatchObject({ kind: "service-started" })
+    expect(printed.join()).toMatch(/ocf:heartbeat:Dummy: no parameter stat; there are fake, .*state/)
+    runner.stop(2)
+    await outcome(2)
   })
 
   test("that is not installed is refused by its name", async () => {
@@ -223,10 +223,11 @@ describe("[H7] Delay, which advises 30 s for each action,", () => {
     ])
   })
 
-  test("is shown with the timeouts that it gets, and needs its stop timeout in the file", async () => {
+  test("is shown with the timeouts that it gets, and with a warning about its stop timeout", async () => {
     const { config, service } = delay({})
     expect(await checkOcf(config, service)).toMatchObject({
-      problems: ["stop_timeout_ms is 20000, ocf:heartbeat:Delay advises 30000; set it in the file"],
+      problems: [],
+      warnings: ["stop_timeout_ms is 20000, ocf:heartbeat:Delay advises 30000; set it in the file"],
       changes: [
         "uses start_timeout_ms = 30000 (the agent's advice), stop_timeout_ms = 20000, monitor_timeout_ms = 30000 (the agent's advice)",
       ],

@@ -18,6 +18,7 @@ import { appliesTo, serviceOn } from "../../../protocol/configuration/scope.ts"
 import type { Storage } from "../../../protocol/configuration/storage.ts"
 import { checksOf } from "../../core/step/check.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
+import { collidingInstances } from "../../resources/ocf/instances.ts"
 import { looksSecret } from "../import/pacemaker/values.ts"
 import { siteLossWarnings } from "./site-loss.ts"
 import { overriddenMetro } from "./wan-profile.ts"
@@ -27,6 +28,7 @@ export function warningsOf(config: ClusterConfig): readonly string[] {
   return [
     ...hazardWarnings(config, kinds),
     ...saltWarnings(config),
+    ...collidingInstances(config),
     ...overriddenMetro(config),
     ...services.flatMap((service) =>
       [

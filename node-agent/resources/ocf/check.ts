@@ -7,14 +7,14 @@ import type { CloneConfig, ServiceConfig } from "../../../protocol/configuration
 import { reasonOf } from "../../../protocol/result.ts"
 import { millis } from "../../../protocol/units.ts"
 import { ask } from "../../host/programs/query.ts"
-import { interpreterProblem } from "../interpreter.ts"
+import { canRun, interpreterProblem } from "../interpreter.ts"
 import { kindOf } from "../kinds.ts"
 import type { MachineCheck } from "../resource.ts"
 import { describeStatus, exitReason, ocfVariables } from "./agent.ts"
 import type { OcfResource } from "./description.ts"
 import { replicatedDisk, timeoutOf } from "./description.ts"
 import { drbdVariables, wrongSettings } from "./drbd.ts"
-import { type OcfMetadata, ocfProgram, ocfRoot, problemsOf, readOcfMetadata } from "./metadata.ts"
+import { doubtsIn, type OcfMetadata, ocfProgram, ocfRoot, readOcfMetadata } from "./metadata.ts"
 
 /** Tests override `root`. */
 export async function checkOcf(
@@ -30,12 +30,18 @@ export async function checkOcf(
   const unreadable = interpreterProblem(ocfProgram(agent, root))
   if (unreadable !== undefined) return found([unreadable])
   const result = await readOcfMetadata(agent, root)
-  if (result.kind === "failed") return found([`${agent}: ${result.reason}`])
+  const doubts = doubtsIn(config, result)
+  if (result.kind === "failed")
+    return canRun(ocfProgram(agent, root)) ? { problems: [], warnings: doubts } : found(doubts)
   const { metadata } = result
   const isReplicated = service.replicas === true && service.resources[0] === config
   const { short, notes } = checkTimeouts(config, metadata, !isReplicated && config.pointer !== true)
   const { problems, warnings } = await checkParameters(config, service, metadata, root)
-  return { problems: [...problems, ...short], warnings, ...(notes.length > 0 && { changes: notes }) }
+  return {
+    problems,
+    warnings: [...doubts, ...warnings, ...short],
+    ...(notes.length > 0 && { changes: notes }),
+  }
 }
 
 async function checkParameters(
@@ -45,19 +51,23 @@ async function checkParameters(
   root: string,
 ): Promise<MachineCheck> {
   const { agent } = config
-  const problems = problemsOf(config, metadata)
-  if (problems.length > 0 || !metadata.timeouts.has("validate-all")) return found(problems)
-  const refusal = await validate(config, service, root)
+  if (!metadata.timeouts.has("validate-all")) return found([])
+  const refusal = await validate(config, service, root, "0")
   if (refusal === undefined) {
     const wrong = agent === replicatedDisk ? await wrongSettings(config, service.name) : []
-    return found(wrong.map((each) => `${agent}: ${each}`))
+    // Level 10 also judges the machine, where a device or file may appear only with the service.
+    const unfit = await validate(config, service, root, "10")
+    return {
+      problems: wrong.map((each) => `${agent}: ${each}`),
+      warnings: unfit === undefined ? [] : [`${agent}: validate-all on this machine: ${unfit}`],
+    }
   }
   const reason = `${agent}: validate-all: ${refusal}`
   // The data or configuration may be on a disk that an earlier resource mounts.
   const earlier = config.pointer ? [] : service.resources.slice(0, service.resources.indexOf(config))
   if (!earlier.some((each) => kindOf(each).providesFiles)) return found([reason])
   const hint = "this is harmless if it needs an earlier resource of the service, which is not active here"
-  return { problems, warnings: [`${reason}; ${hint}`] }
+  return { problems: [], warnings: [`${reason}; ${hint}`] }
 }
 
 function found(problems: readonly string[]): MachineCheck {
@@ -79,7 +89,7 @@ const pacemakerAgents: ReadonlySet<string> = new Set([
   ...["ClusterMon", "SysInfo", "ping"].map((type) => `ocf:pacemaker:${type}`),
 ])
 
-/** Timeouts below the agent's advice are problems. A note shows them all if the advice has changed one. */
+/** Timeouts below the agent's advice get warnings. A note shows them all if the advice has changed one. */
 function checkTimeouts(config: OcfResource, { timeouts }: OcfMetadata, takesAdvice: boolean) {
   const limits = (["start", "stop", "monitor"] as const).map((action) => {
     const advised = timeouts.get(action) ?? 0
@@ -97,18 +107,27 @@ function checkTimeouts(config: OcfResource, { timeouts }: OcfMetadata, takesAdvi
   return { short, notes: limits.some(({ isRaised }) => isRaised) ? [`uses ${texts.join(", ")}`] : [] }
 }
 
+const unimplementedStatus = 3
 const validationTimeout = millis(20_000)
 
 /** Returns the agent's reason if it refuses its parameters on this machine, otherwise `undefined`. */
-function validate(config: OcfResource, service: CloneConfig, root: string): Promise<string | undefined> {
+function validate(
+  config: OcfResource,
+  service: CloneConfig,
+  root: string,
+  level: "0" | "10",
+): Promise<string | undefined> {
   const run = { action: "validate-all", timeout: validationTimeout, interval: millis(0) }
   const program = [ocfProgram(config.agent, root), run.action]
   const environment = {
     ...ocfVariables(config, service.name, run),
+    OCF_CHECK_LEVEL: level,
     ...(config.agent === replicatedDisk ? drbdVariables : {}),
   }
   return ask({ program, environment, timeLimit: validationTimeout }).then(({ status, stderr }) => {
     const reason = stderr.split("\n").flatMap((line) => exitReason(line) ?? [])
-    return status === 0 ? undefined : [describeStatus(status), ...reason].join(": ")
+    return status === 0 || status === unimplementedStatus
+      ? undefined
+      : [describeStatus(status), ...reason].join(": ")
   }, reasonOf)
 }

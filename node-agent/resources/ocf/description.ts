@@ -3,9 +3,15 @@ import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import { type ConfigOf, describeKind, pointerKey } from "../../../protocol/configuration/kind.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
-import { refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
+import {
+  optional,
+  refuse,
+  required,
+  withDefault,
+  withOmittedDefault,
+} from "../../../protocol/configuration/schema.ts"
 import { storageByName } from "../../../protocol/configuration/storage.ts"
-import { argument, pattern, variables } from "../../../protocol/configuration/values.ts"
+import { argument, integer, pattern, variables } from "../../../protocol/configuration/values.ts"
 import { type Millis, millis } from "../../../protocol/units.ts"
 
 export type OcfResource = ConfigOf<typeof ocf>
@@ -45,12 +51,34 @@ const ocfAgent = pattern(
   "an OCF agent, for example ocf:heartbeat:pgsql",
 )
 
+/** Covers the ids of Pacemaker. Agents put it into paths and command lines. */
+const instanceName = pattern(
+  /^[\p{L}\p{N}_][\p{L}\p{N}_.:-]{0,254}$/u,
+  "a name of letters, digits, _, ., : and -",
+)
+
+export function instanceOf({ instance, name }: OcfResource, service: string): string {
+  return instance ?? `${service}_${name}`
+}
+
 export const ocf = describeKind({
   keys: {
     agent: required("agent", ocfAgent, "Resource agent below `/usr/lib/ocf/resource.d`."),
     parameters: withDefault("parameters", variables(argument), {}, "Parameters of the agent.").with({
       isSecret: true,
     }),
+    instance: optional(
+      "instance",
+      instanceName,
+      "`OCF_RESOURCE_INSTANCE`, from which agents derive pid files, container names and SCSI IDs.",
+      "`SERVICE_RESOURCE`",
+    ).with({ since: 5 }),
+    checkLevel: withOmittedDefault(
+      "check_level",
+      integer(0, 99),
+      0,
+      "`OCF_CHECK_LEVEL` for checks of the running resource, usually 0, 10 or 20.",
+    ).with({ since: 5 }),
     pointer: pointerKey,
   },
   since: 2,

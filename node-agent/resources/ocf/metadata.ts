@@ -1,5 +1,5 @@
 /**
- * Reads an OCF agent's `meta-data`: its parameters and recommended timeouts. This catches wrong parameters
+ * Reads an OCF agent's `meta-data`: its parameters and recommended timeouts. This finds doubtful parameters
  * before the first start.
  */
 import { SaxesParser, type SaxesTagPlain } from "saxes"
@@ -36,15 +36,9 @@ export interface OcfParameter {
 /** Nearly all agents recommend 5 s for `meta-data` itself. */
 const metadataTimeout = millis(20_000)
 
-/** Messages for the operator about a resource's agent or parameters. Empty if all is well. */
-export async function checkOcfParameters(config: OcfResource, root: string): Promise<readonly string[]> {
-  return problemsIn(config, await readOcfMetadata(config.agent, root))
-}
-
-export function problemsIn(config: OcfResource, result: OcfMetadataResult): readonly string[] {
-  return result.kind === "failed"
-    ? [`${config.agent}: ${result.reason}`]
-    : problemsOf(config, result.metadata)
+/** Warnings about a resource's agent or parameters. */
+export function doubtsIn(config: OcfResource, result: OcfMetadataResult): readonly string[] {
+  return result.kind === "failed" ? [`${config.agent}: ${result.reason}`] : doubtsOf(config, result.metadata)
 }
 
 export type OcfMetadataResult =
@@ -94,10 +88,12 @@ export function parseOcfMetadata(xml: string): OcfMetadataResult {
   return { kind: "read", metadata: { parameters, timeouts, needsUnfencing } }
 }
 
-/** Unknown parameters, missing required ones, and values of the wrong form. */
-export function problemsOf({ agent, parameters }: OcfResource, metadata: OcfMetadata): readonly string[] {
+/** Unknown parameters, missing required ones, and values of the wrong form. All shell agents can trace. */
+export function doubtsOf({ agent, parameters }: OcfResource, metadata: OcfMetadata): readonly string[] {
   const known = [...metadata.parameters.keys()].sort().join(", ")
-  const unknown = Object.keys(parameters).filter((name) => !metadata.parameters.has(name))
+  const unknown = Object.keys(parameters).filter(
+    (name) => !metadata.parameters.has(name) && !/^trace_(ra|file|dir)$/.test(name),
+  )
   const surplus =
     unknown.length === 0 ? [] : [`${agent}: no parameter ${unknown.join(", ")}; there are ${known}`]
   const missing = missingParameters(metadata, Object.keys(parameters)).map(
@@ -128,9 +124,9 @@ function expectedForm(type: string, value: string): string | undefined {
   return undefined
 }
 
-/** Reads `20s`, `20`, `500ms` or `1m`. Returns 0 for any other text. */
+/** Reads `20s`, `20`, `500ms`, `1m`, `1min` or `1h`. Returns 0 for any other text. */
 function durationOf(text: string): Millis {
-  const [, amount = "0", unit = "s"] = /^(\d+)(ms|s|m)?$/.exec(text) ?? []
-  const factor = unit === "ms" ? 1 : unit === "m" ? 60_000 : 1_000
+  const [, amount = "0", unit = "s"] = /^(\d+)(ms|s|m|min|h)?$/.exec(text) ?? []
+  const factor = { ms: 1, m: 60_000, min: 60_000, h: 3_600_000 }[unit] ?? 1_000
   return millis(Number(amount) * factor)
 }

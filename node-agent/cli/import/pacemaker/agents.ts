@@ -4,7 +4,7 @@ import { parseAddress } from "../../../../protocol/configuration/address.ts"
 import { replicatedDisk } from "../../../resources/ocf/description.ts"
 import type { Table } from "../draft.ts"
 import type { Cib, Setting } from "./cib.ts"
-import { timingKeys } from "./operations.ts"
+import { checkLevelOf, timingKeys } from "./operations.ts"
 import type { Primitive } from "./resources.ts"
 import { looksSecret, truthOf } from "./values.ts"
 
@@ -52,10 +52,20 @@ export function resourceKeys(cib: Cib, primitive: Primitive, defaultTimeout: Set
   if (isPostgresql(primitive))
     return { kind: "postgresql", ...postgresqlKeys(cib, primitive), ...timings("start", "stop") }
   const keys = isOcfAgent(primitive)
-    ? { kind: "ocf", agent, parameters: ocfParameters(cib, primitive) }
+    ? {
+        kind: "ocf",
+        agent,
+        instance: primitive.id,
+        parameters: ocfParameters(cib, primitive),
+        check_level: checkLevelOf(cib, primitive),
+      }
     : { kind: "systemd", unit: unitOf(primitive.type) }
-  return { ...keys, ...timings("start", "stop", "monitor") }
+  const checks = primitive.form === "promotable" ? {} : checkDefaults
+  return { ...keys, ...checks, ...timings("start", "stop", "monitor") }
 }
+
+/** Pacemaker gives a check 20 s, and acts on the first one that fails. */
+const checkDefaults = { monitor_timeout_ms: 20_000, monitor_failures: 1 }
 
 function whyRefused(primitive: Primitive): string | undefined {
   const { standard, type, form, group, parameters } = primitive
@@ -143,6 +153,7 @@ function postgresqlKeys(cib: Cib, primitive: Primitive): Table {
 
 function ocfParameters(cib: Cib, primitive: Primitive): Table | undefined {
   const kept = [...primitive.parameters].flatMap(([name, { value, element }]) => {
+    if (name === "OCF_CHECK_LEVEL") return []
     const isSecret = looksSecret(name, value)
     if (isSecret) cib.ledger.note(element, "lost", "may hold a password, so it is not copied", [primitive])
     else cib.ledger.note(element, "kept", "in `parameters`", [primitive])

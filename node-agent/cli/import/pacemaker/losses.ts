@@ -20,5 +20,16 @@ export function lossesOf(
     ),
   )
   const fencing = `${name} loses power fencing, because the imported fence devices do not cover all its nodes. To keep it, add the missing devices and set proof = "operator".`
-  return [...reactions, ...(keys.proof === "watchdog" && hadDevices ? [fencing] : [])]
+  const unchecked = members.filter(
+    ({ operations }) => !operations.some(({ attributes }) => attributes.name === "monitor"),
+  )
+  const checks = `Pacemaker does not monitor ${unchecked.map(({ id }) => id).join(", ")}. The cluster does, and recovers what fails its check.`
+  const has = (attribute: string) => members.some(({ meta }) => meta.has(attribute))
+  const expiry = `failures of ${name} expire after an hour, and in Pacemaker never; see \`failure_timeout_s\`.`
+  return [
+    ...reactions,
+    ...(unchecked.length > 0 ? [checks] : []),
+    ...(has("migration-threshold") && !has("failure-timeout") ? [expiry] : []),
+    ...(keys.proof === "watchdog" && hadDevices ? [fencing] : []),
+  ]
 }

@@ -47,6 +47,16 @@ export function operationOf(cib: Cib, primitive: Primitive, name: string): Opera
     .sort((a, b) => rank(a) - rank(b) || (interval(a) ?? 0) - (interval(b) ?? 0))[0]
 }
 
+/** The level of the monitor that is taken over. Pacemaker also accepts it as a parameter of the resource. */
+export function checkLevelOf(cib: Cib, primitive: Primitive): number | undefined {
+  const monitor = operationOf(cib, primitive, "monitor")
+  const own = monitor && cib.settings([monitor.element], "instance_attributes", [primitive])
+  const setting = own?.get("OCF_CHECK_LEVEL") ?? primitive.parameters.get("OCF_CHECK_LEVEL")
+  if (setting === undefined || !/^\d{1,2}$/.test(setting.value)) return undefined
+  cib.ledger.note(setting.element, "kept", "`check_level`", [primitive])
+  return Number(setting.value) || undefined
+}
+
 /** Only the operations in `names` are taken over. */
 export function timingKeys(
   cib: Cib,

@@ -177,12 +177,9 @@ function idleMembers(meta: Meta, properties: Settings): readonly Primitive[] {
 
 /** A service has one count of failures, so the strictest member decides. For both keys, 0 means never. */
 function failureKeys(meta: Meta): Table {
-  const thresholds = meta.values("migration-threshold").map((value) => scoreOf(value) || infinity)
-  const threshold = thresholds.length === 0 ? undefined : clamp(Math.min(...thresholds), 1, bounds.failures)
-  meta.judge("migration-threshold", () => [
-    "changed",
-    "`migration_threshold` of the whole service, which moves at the first failure unless `restart_limit` is set",
-  ])
+  const hasThreshold = isOrdinary(meta.members) || meta.values("migration-threshold").length > 0
+  const threshold = hasThreshold ? thresholdOf(meta.members) : undefined
+  meta.judge("migration-threshold", () => ["changed", "`migration_threshold` of the whole service"])
   const secondsOf = (value: string): number => Math.ceil((durationOf(value) || Number.MAX_VALUE) / 1_000)
   const timeouts = meta.values("failure-timeout").map(secondsOf)
   const timeout = timeouts.length === 0 ? undefined : Math.min(Math.max(...timeouts), bounds.placementSeconds)
@@ -191,4 +188,23 @@ function failureKeys(meta: Meta): Table {
     "`failure_timeout_s` of the whole service",
   ])
   return { migration_threshold: threshold, failure_timeout_s: timeout }
+}
+
+/** Pacemaker restarts a failed resource in place until it reaches its threshold, by default for ever. */
+export function restartLimitOf({ operations }: Primitive, members: readonly Primitive[]): number | undefined {
+  const leaves = operations.some(
+    ({ attributes }) =>
+      attributes.name === "monitor" && /^(standby|fence)$/.test(attributes["on-fail"] ?? ""),
+  )
+  return leaves || !isOrdinary(members) ? undefined : thresholdOf(members) - 1 || undefined
+}
+
+/** Neither a clone nor a service with replicas, which recover in their own ways. */
+function isOrdinary(members: readonly Primitive[]): boolean {
+  return members.every(({ form }) => form === "single")
+}
+
+function thresholdOf(members: readonly Primitive[]): number {
+  const thresholds = members.map(({ meta }) => scoreOf(meta.get("migration-threshold")?.value) || infinity)
+  return clamp(Math.min(...thresholds), 1, bounds.failures)
 }

@@ -12,7 +12,7 @@ import type { Cib, Setting } from "./cib.ts"
 import type { Constraints, Location, Relation } from "./constraints.ts"
 import { connectedSets, inStartOrder } from "./grouping.ts"
 import { lossesOf } from "./losses.ts"
-import { placementOf, type Surroundings } from "./placement.ts"
+import { placementOf, restartLimitOf, type Surroundings } from "./placement.ts"
 import type { Primitive } from "./resources.ts"
 import { checkKeys } from "./rules.ts"
 
@@ -106,7 +106,7 @@ class Builder {
     const names = new Names()
     const resources = members.map((member) => {
       const { kind, ...keys } = resourceKeys(cib, member, defaultTimeout)
-      return { kind, name: names.take(member.id), ...keys }
+      return { kind, name: names.take(member.id), ...keys, restart_limit: restartLimitOf(member, members) }
     })
     const placement = placementOf(this.#context, members, locations)
     const fencing = fencingKeys(this.#context, members, resources, placement.nodes)

@@ -114,3 +114,22 @@ it("[S15] a fence agent for tests gets a warning", () => {
 function warningsWith(proof: string, resource: object): readonly string[] {
   return warningsOf(clusterConfig({ service: [{ name: "db", proof, resource: [address, resource] }] }))
 }
+
+it.each([
+  ["anything", {}, {}, ['instance name "a_b_c"']],
+  ["anything", {}, { instance: "other" }, []],
+  ["iSCSILogicalUnit", { instance: "iscsi-storage-lun1" }, { instance: "iscsi-storage-lun2" }, ["SCSI ID"]],
+])(
+  "[H7] two resources of %s with %j and %j get a warning if their names collide",
+  (type, first, second, words) => {
+    const of = (name: string, keys: object) => [
+      { kind: "ocf", name, agent: `ocf:heartbeat:${type}`, ...keys },
+    ]
+    const service = [
+      { name: "a_b", resource: of("c", first) },
+      { name: "a", resource: of("b_c", second) },
+    ]
+    const warnings = warningsOf(clusterConfig({ service })).filter((text) => text.includes("`instance`"))
+    expect(warnings).toEqual(words.map((each) => expect.stringContaining(each)))
+  },
+)

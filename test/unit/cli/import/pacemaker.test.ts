@@ -15,6 +15,7 @@ import {
   element,
   importPacemaker,
   meta,
+  operations,
   parameters,
   primitive,
 } from "../../../support/migration/cib.ts"
@@ -271,7 +272,7 @@ describe("passwords", () => {
     ]
     const { draft, ledger } = importPacemaker(cibOf({ properties: {}, resources }))
     expect(draftText(draft) + JSON.stringify(ledger)).not.toContain("hunter2")
-    expect(draft.questions.filter((each) => !each.includes("power fencing"))).toEqual([
+    expect(draft.questions.filter((each) => !/power fencing|does not monitor/.test(each))).toEqual([
       expect.stringContaining(`${name.replace("-", "_")}=...`),
       expect.stringContaining(`add ${name} to`),
     ])
@@ -462,4 +463,19 @@ it("asks about lost bans, reactions, fencing, nodes and ping counts", () => {
   )
   for (const part of ["cli-ban-x-on-a", "on-fail=block", "power fencing", "excludes b", "the most hosts"])
     expect(draft.questions.join()).toContain(part)
+})
+
+it("an OCF resource keeps its name, check level and recovery", () => {
+  const id = "a-name-that-is-too-long-for-a-resource"
+  const settings = [
+    parameters({ OCF_CHECK_LEVEL: "10" }),
+    meta({ "migration-threshold": "3" }),
+    operations({ name: "monitor", interval: "5s" }),
+  ]
+  const imported = importPacemaker(cibOf({ resources: primitive(id, "ocf:heartbeat:Dummy", ...settings) }))
+  expectValid(imported)
+  expect(imported.draft.services[0]?.resources).toMatchObject([
+    { instance: id, check_level: 10, parameters: undefined, restart_limit: 2, monitor_failures: 1 },
+  ])
+  expect(imported.draft.questions.join()).toContain("failure_timeout_s")
 })

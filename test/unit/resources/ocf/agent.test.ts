@@ -33,6 +33,13 @@ describe("[H7] an OCF agent", () => {
     expect(await failureOf(resource.stop("1"))).toBeUndefined()
   })
 
+  it("that is degraded has started and runs, but has not stopped", async () => {
+    const { resource } = agent({ start: 190, stop: 190, monitor: 190 })
+    await resource.start(rightOf("1"), signal)
+    expect(await resource.monitor("1")).toEqual({ kind: "running" })
+    expect(await failureOf(resource.stop("1"))).toBe("exit status 190, degraded")
+  })
+
   it("whose program is gone after a start may still run", async () => {
     const { resource, answer } = agent({ start: 0, stop: 5, monitor: 5 })
     const notInstalled = "exit status 5, not installed"

@@ -13,6 +13,14 @@ const refusal =
 describe("[H7] before its first start, an OCF agent", () => {
   it.each([
     ["that accepts its parameters", { validate: "exit 0" }, [], []],
+    ["that does not implement the validation", { validate: "exit 3" }, [], []],
+    [
+      "that finds this machine unfit",
+      { validate: "[ $OCF_CHECK_LEVEL = 0 ]" },
+      [],
+      [expect.stringContaining("on this machine")],
+    ],
+    ["whose meta-data is unusable", { actions: [] }, [], [expect.stringContaining("names no actions")]],
     ["that refuses them", {}, [refusal], []],
     ["that refuses them after an address", { before: [address] }, [refusal], []],
     [

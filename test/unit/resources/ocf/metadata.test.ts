@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest"
 import type { OcfResource } from "../../../../node-agent/resources/ocf/description.ts"
-import { parseOcfMetadata, problemsOf } from "../../../../node-agent/resources/ocf/metadata.ts"
+import { doubtsOf, parseOcfMetadata } from "../../../../node-agent/resources/ocf/metadata.ts"
 import { millis } from "../../../../protocol/units.ts"
 
 const agent = `<?xml version="1.0"?>
@@ -48,13 +48,13 @@ describe("[H7] the meta-data of an OCF agent", () => {
   })
 
   test.each([
-    [{ path: "/a", count: "-4", loud: "Yes" }, []],
+    [{ path: "/a", count: "-4", loud: "Yes", trace_ra: "1" }, []],
     [{}, ["ocf:x:Test: parameter path is required"]],
     [{ path: "/a", pth: "/b" }, ["ocf:x:Test: no parameter pth; there are count, loud, path"]],
     [{ path: "/a", count: "4x" }, ['ocf:x:Test: parameter count is "4x", expected a whole number']],
     [{ path: "/a", loud: "very" }, ['ocf:x:Test: parameter loud is "very", expected true or false']],
   ])("finds what is wrong with %j", (parameters, problems) => {
-    expect(problemsOf(resource(parameters), read())).toEqual(problems)
+    expect(doubtsOf(resource(parameters), read())).toEqual(problems)
   })
 })
 
