@@ -63,6 +63,7 @@ const chapters: Readonly<Record<string, string>> = {
   PG: "PostgreSQL",
   RD: "Redis",
   DR: "DRBD",
+  SU: "systemd units",
   G: "the gate and virtual IPs",
   GN: "a saved copy of the gate",
   GB: "ways around the gate",

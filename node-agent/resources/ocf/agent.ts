@@ -11,7 +11,7 @@ import type { Millis, ServiceName } from "../../../protocol/units.ts"
 import type { Tracking } from "../../host/programs/operation.ts"
 import type { CloneInstance, DriverContext, Right } from "../context.ts"
 import type { Pointer } from "../pointer.ts"
-import { missingProgram, type ProgramAction, ProgramResource, type Programs } from "../program.ts"
+import { type ProgramAction, ProgramResource, type Programs } from "../program.ts"
 import { programPointer } from "../program-pointer.ts"
 import type { Finding } from "../resource.ts"
 import { instanceOf, type OcfResource, timeoutOf } from "./description.ts"
@@ -69,12 +69,13 @@ export class OcfAgent extends ProgramResource {
   }
 }
 
+/** Doubtful parameters are reported in advance. They do not prevent an attempt, which can do no harm. */
 export function ocfPointer(config: OcfResource, context: DriverContext, root = ocfRoot): Pointer {
   return {
     ...programPointer(config, programsOf(config, context, root), context),
     async probe() {
-      const missing = missingProgram(ocfProgram(config.agent, root))
-      if (missing !== undefined) throw new Error(missing.detail)
+      const doubts = doubtsIn(config, await readOcfMetadata(config.agent, root))
+      if (doubts.length > 0) throw new Error(doubts.join("; "))
     },
   }
 }

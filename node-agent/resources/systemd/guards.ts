@@ -158,7 +158,7 @@ export class UnitGuards {
   #textOf(service: ServiceName, resource: string): string {
     const { runtimeDirectory, activationPath } = this.#options
     return `# Written by Quorumbeat: this unit starts only on the node that runs the service ${service}.
-# To start it by hand elsewhere, first run: quorumbeat maintenance on ${service}
+# To start it by hand elsewhere, first put ${service} into maintenance.
 [Unit]
 ConditionPathExists=${escaped(activationPath(service))}
 ConditionPathExists=!${escaped(revocationPath(runtimeDirectory, service, resource))}

@@ -118,7 +118,10 @@ describe("rules that do not do what was meant are accepted with a warning", () =
     ],
     ['kind!="node_down"', "always matches"],
     ['kind=~"site-silent|link_down"', 'there is no kind "link_down"; did you mean kind="link-down"?'],
-    ['kind="node-up"', "node-up ends an incident and opens none; did you mean node-down?"],
+    [
+      'kind="node-up"',
+      "node-up ends an incident and opens none; did you mean node-down or fence-needed or fence-failed?",
+    ],
     ['site="nroth"', 'did you mean site="north"?'],
     ['node="A1"', 'did you mean node="a1"?'],
     ['subject="a1"', 'for example subject="node a2"'],
@@ -150,7 +153,7 @@ describe("rules that do not do what was meant are accepted with a warning", () =
 
   it.each([
     ['[[time]]\nname = "all-day"\nfrom = "00:00"\nto = "00:00"\n', 'to = "24:00"'],
-    ['[kind.node-up]\nfor = "1m"\n', "did you mean node-down?"],
+    ['[kind.node-up]\nfor = "1m"\n', "did you mean node-down or fence-needed or fence-failed?"],
     [
       `[[route]]\nreceivers = ["one"]\n${route("node=a1")}`,
       "route[1]: is never used, because route[0] matches every",
