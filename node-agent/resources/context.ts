@@ -32,6 +32,8 @@ export interface ServiceContext {
   /** The current resources of all services and clones on this node. Left out for a clone. */
   readonly nodeResources?: () => readonly ResourceConfig[]
   readonly runtimeDirectory: string
+  /** Left out for a clone. */
+  readonly stateDirectory?: string | undefined
   /** QUORUMBEAT_CLUSTER, _NODE, _SITE, _SERVICE and _LEASE_FILE. */
   readonly environment: Readonly<Record<string, string>>
   /** The current nodes of the cluster. They change while agents run. */

@@ -263,6 +263,7 @@ export class ServiceRunners {
         stateDirectory !== undefined && isClusterAddress(stateDirectory, address),
       clusterHosts: () => clusterHostsOf(this.#config, node.id, this.#options.witnessAddress?.()),
       runtimeDirectory,
+      stateDirectory,
       replicationPasswords,
       environment: {
         QUORUMBEAT_CLUSTER: this.#config.name,

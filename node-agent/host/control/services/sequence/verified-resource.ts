@@ -25,6 +25,7 @@ import {
   orphansIn,
   processesOf,
 } from "../../../programs/started-processes.ts"
+import { MonitorProof } from "./monitor-proof.ts"
 import { MonitorTargets } from "./monitor-targets.ts"
 import { type ResourceRecord, readRecord, writeRecord } from "./resource-record.ts"
 
@@ -51,11 +52,14 @@ export class VerifiedResource {
   readonly #surroundings: Surroundings
   readonly #path: string
   readonly #targets: MonitorTargets
+  readonly #proof: MonitorProof
   #record: ResourceRecord
   #startedAt: AdjustedInstant | undefined
   #probesLeft = 0
   /** The latest check of the stopped resource has passed. */
   #stillPasses = false
+  /** A check has passed after the latest start. */
+  #hasPassed = false
 
   constructor(resource: Resource, context: DriverContext, surroundings: Surroundings) {
     const { config } = resource
@@ -64,6 +68,7 @@ export class VerifiedResource {
     this.#isMonitored = kindOf(config).isUnmonitored?.(config) !== true
     this.#context = context
     this.#targets = new MonitorTargets(resource.monitorLine ?? [], context)
+    this.#proof = new MonitorProof(resource, context)
     this.#surroundings = surroundings
     this.#path = join(context.runtimeDirectory, `${context.service}~${config.name}.record`)
     this.#record = this.isProgram ? readRecord(this.#path) : {}
@@ -76,7 +81,9 @@ export class VerifiedResource {
     if (isScripted && this.#isMonitored && this.#surroundings.isDependent) {
       // Earlier probes ran without the files that are there now.
       const { kind } = await this.#find(neverStarted, AbortSignal.timeout(baselineTimeout))
-      this.#note({ baseline: kind === "changing" ? "failed" : kind })
+      if (kind === "stopped") this.#proof.prove()
+      if (kind !== "running" || !this.#proof.isProven)
+        this.#note({ baseline: kind === "changing" ? "failed" : kind })
     }
     const processes = isScripted ? (this.#record.processes ?? { mark: newMark(), main: [] }) : undefined
     this.#note({ phase: "started", processes })
@@ -101,7 +108,8 @@ export class VerifiedResource {
       for (;;) {
         const finding = await this.#find(epoch, signal)
         if (signal.aborted) throw new Error("cancelled")
-        if (finding.kind === "running") return true
+        this.#hasPassed = finding.kind === "running"
+        if (this.#hasPassed) return true
         const now = monotonicNow()
         if (mayDefer && this.resource.isScripted && now >= deadline) {
           this.#context.log(
@@ -155,6 +163,7 @@ export class VerifiedResource {
     if (this.#stillPasses && !this.alwaysPasses) this.#targets.resolve()
     if (kind === "failed" && this.#record.baseline === undefined) this.#note({ baseline: kind })
     if (kind !== "stopped") return
+    if (!this.#surroundings.isDependent) this.#proof.prove()
     this.#probesLeft -= 1
     this.#note({ phase: "stopped", baseline: kind })
   }
@@ -201,10 +210,11 @@ export class VerifiedResource {
       finding = await this.#find(epoch)
     }
     // Such a monitor may pass at all times, and fencing the node would not change that.
-    if (finding.kind === "running" && this.resource.isScripted && this.#record.baseline === undefined)
+    if (finding.kind === "running" && !this.#proof.isProven && this.#record.baseline === undefined)
       this.#note({ baseline: "running" })
     if (!this.#isStopped(finding))
       throw new Error("reason" in finding ? `not confirmed: ${finding.reason}` : "it is still running")
+    if (finding.kind !== "running" && this.#hasPassed && !this.alwaysPasses) this.#proof.prove()
     const left = before.length === 0 ? [] : await this.#endProcesses(before, deadline, finding)
     const baseline = finding.kind === "stopped" ? finding.kind : this.#record.baseline
     this.#note({

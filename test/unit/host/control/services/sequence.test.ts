@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process"
-import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { MonitorTargets } from "../../../../../node-agent/host/control/services/sequence/monitor-targets.ts"
@@ -162,7 +162,23 @@ describe("[S35] a stop that exits with 0", () => {
     await eventually(() => runner.expected?.mayRun === undefined, 20_000)
   })
 
+  it.each(["a boot", "a start"])("has failed for a program that was running before %s", async (when) => {
+    const app = { stop: "test -e lies || rm app" }
+    const first = shop(app, short)
+    const { directory, touch, has, remove } = first
+    await first.start()
+    await first.runner.shutDown()
+    await expect.poll(() => readdirSync(join(directory, "monitors"))).toHaveLength(2)
+    if (when === "a boot") for (const name of ["disk", "app"]) remove(`ledger~${name}.record`)
+    for (const name of ["disk", "app", "lies"]) touch(name)
+    const next = shop(app, short, directory)
+    await (when === "a boot" ? next.runner.discover(false) : next.start())
+    expect(await next.stop()).toMatchObject({ reason: "stop of app: it is still running" })
+    expect(has("disk")).toBe(true)
+  })
+
   it.each([
+    ["sh -c SCRIPT", true],
     ["nc -z 127.0.0.1 80", true],
     ["curl http://user:secret@localhost:80/", true],
     ["pg_isready -h localhost", true],
@@ -174,7 +190,9 @@ describe("[S35] a stop that exits with 0", () => {
     const resources = JSON.parse(JSON.stringify(services[0]?.resources).replaceAll("192.0.2.9", "127.0.0.1"))
     const context = contextOf(temporaryDirectory(), { nodeResources: () => resources })
     onTestFinished(() => context.close())
-    const targets = new MonitorTargets(line.split(" "), context)
+    const script = join(context.runtimeDirectory, "check")
+    writeFileSync(script, "#!/bin/sh\nVIP=127.0.0.1\nexec nc -z $VIP 80\n")
+    const targets = new MonitorTargets(line.replace("SCRIPT", script).split(" "), context)
     await expect.poll(() => targets.hasVirtualIp, { timeout: 10_000 }).toBe(expected)
   })
 
