@@ -57,6 +57,30 @@ export interface LedgerEntry extends Place {
   readonly setting: string
   /** What it has become, or why it has not. Begins with "not needed" if nothing is missed. */
   readonly reason: string
+  /** The operator need not review it: nothing is missed, or another thing to do covers it. */
+  readonly isNeedless?: true
+}
+
+export type Explanation = string | Pick<LedgerEntry, "reason" | "isNeedless">
+
+export const withoutReview = (reason: string): Exclude<Explanation, string> => ({ reason, isNeedless: true })
+export const notNeeded = (why: string): Exclude<Explanation, string> => withoutReview(`not needed: ${why}`)
+
+export function remarkOf(verdict: Verdict, why: Explanation): Remark {
+  return { verdict, ...(typeof why === "string" ? { reason: why } : why) }
+}
+
+export type Remark = Pick<LedgerEntry, "verdict" | "reason" | "isNeedless">
+
+/** One thing to do for each way in which these settings behave differently. */
+export function reviewsOf(ledger: readonly LedgerEntry[]): readonly string[] {
+  const different = ledger.filter(
+    ({ verdict, isNeedless }) => (verdict === "changed" || verdict === "lost") && !isNeedless,
+  )
+  return [...Map.groupBy(different, ({ reason }) => reason)].map(([reason, same]) => {
+    const [first, ...others] = new Set(same.map(({ setting }) => setting))
+    return `review ${first}${others.length === 0 ? "" : ` and ${others.length} more`}: ${reason}.`
+  })
 }
 
 export interface Imported {

@@ -124,6 +124,7 @@ export function ocfVariables(
     OCF_RESOURCE_PROVIDER: provider,
     OCF_RESOURCE_TYPE: type,
     OCF_EXIT_REASON_PREFIX: "ocf-exit-reason:",
+    OCF_OUTPUT_FORMAT: "text",
     OCF_CHECK_LEVEL: String(run.interval > 0 ? checkLevel : 0),
     OCF_RESKEY_CRM_meta_timeout: String(run.timeout),
     OCF_RESKEY_CRM_meta_name: run.action,

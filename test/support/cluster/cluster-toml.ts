@@ -39,6 +39,7 @@ export interface ClusterSettings {
   readonly hasPointer?: boolean
   /** The sites of each ticket, by its name. */
   readonly tickets?: Readonly<Record<string, readonly string[]>>
+  readonly fences?: readonly Keys[]
   readonly services?: readonly ServicePlan[] | ((layout: ClusterLayout) => readonly ServicePlan[])
 }
 
@@ -73,6 +74,7 @@ export function clusterToml(layout: ClusterLayout, settings: ClusterSettings, ke
     ...Object.entries(tickets).map(([name, sites]) => table("[[ticket]]", { name, sites })),
     hasLedger ? serviceTables(ledgerService(layout, settings)) : "",
     ...(typeof services === "function" ? services(layout) : services).map(serviceTables),
+    ...(settings.fences ?? []).map((fence) => table("[[fence]]", fence)),
   ].join("")
 }
 

@@ -1,7 +1,14 @@
 /** Makes a draft and its ledger from the `keepalived.conf` of each node. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { usageFailure } from "../../command.ts"
-import { type DraftService, type GivenLinks, type Imported, type LedgerEntry, Names } from "../draft.ts"
+import {
+  type DraftService,
+  type GivenLinks,
+  type Imported,
+  type LedgerEntry,
+  Names,
+  reviewsOf,
+} from "../draft.ts"
 import { entriesOf, type Note, Notes } from "./ledger.ts"
 import type { ReadFile } from "./lines.ts"
 import {
@@ -14,7 +21,6 @@ import {
   templateAdvice,
 } from "./node-file.ts"
 import { nodesOf } from "./nodes.ts"
-import type { Remark } from "./remarks.ts"
 import { Checks, matched, serviceOf } from "./services.ts"
 import { named } from "./syntax.ts"
 
@@ -114,23 +120,15 @@ function ledgerOf(files: readonly NodeFile[], notes: readonly Note[]): readonly 
   )
 }
 
-/** One thing to do for each way in which settings behave differently. `questionsOn` has the others. */
-function differencesIn(
-  ledger: readonly (LedgerEntry & Remark)[],
-  omitted: readonly Note[],
-): readonly string[] {
+/** The settings that behave differently. `questionsOn` has the others. */
+function differencesIn(ledger: readonly LedgerEntry[], omitted: readonly Note[]): readonly string[] {
   const ofRefused = new Set(omitted.map(({ reason }) => reason))
   const different = ledger.filter(
-    ({ verdict, setting, reason, isNeedless }) =>
-      (verdict === "changed" || verdict === "lost") &&
-      !isNeedless &&
+    ({ setting, reason }) =>
       !ofRefused.has(reason) &&
       !/^(virtual_server |static_(ipaddress|routes|rules))|: use_vmac$/.test(setting),
   )
-  return [...Map.groupBy(different, ({ reason }) => reason)].map(([reason, same]) => {
-    const [first, ...others] = new Set(same.map(({ setting }) => setting))
-    return `review ${first}${others.length === 0 ? "" : ` and ${others.length} more`}: ${reason}.`
-  })
+  return reviewsOf(different)
 }
 
 function questionsOn(

@@ -1,6 +1,6 @@
 /** Gives every statement of the input at least one entry. Entries quote only keywords and names. */
-import type { LedgerEntry, Verdict } from "../draft.ts"
-import { isKeyword, needless, type Remark, remarkOn } from "./remarks.ts"
+import type { LedgerEntry, Remark, Verdict } from "../draft.ts"
+import { isKeyword, needless, remarkOn } from "./remarks.ts"
 import type { Statement } from "./syntax.ts"
 
 export interface Note {

@@ -1,12 +1,10 @@
 /** What the ledger says about the settings that have no part in the draft. */
-import type { LedgerEntry } from "../draft.ts"
+import { notNeeded, type Remark, remarkOf } from "../draft.ts"
 import type { Statement } from "./syntax.ts"
-
-export type Remark = Pick<LedgerEntry, "verdict" | "reason"> & { readonly isNeedless?: true }
 
 /** For a lost setting that is not missed. */
 export function needless(why: string): Remark {
-  return { verdict: "lost", reason: `not needed: ${why}`, isNeedless: true }
+  return remarkOf("lost", notNeeded(why))
 }
 
 const stays = "keep it in keepalived, without the VRRP blocks"

@@ -2,7 +2,7 @@
 import { dirname } from "node:path"
 import { parseAddress } from "../../../../protocol/configuration/address.ts"
 import { replicatedDisk } from "../../../resources/ocf/description.ts"
-import type { Table } from "../draft.ts"
+import { notNeeded, type Table, withoutReview } from "../draft.ts"
 import type { Cib, Setting } from "./cib.ts"
 import { checkLevelOf, timingKeys } from "./operations.ts"
 import type { Primitive } from "./resources.ts"
@@ -106,7 +106,7 @@ function addressKeys(cib: Cib, primitive: Primitive): Table {
     if (/^(network_namespace|lvs_support|unique_clone_address)$/.test(name) && isOn)
       ledger.refuse(element, "a virtual IP has no such mode", [primitive])
     else if (/arp|^flush_routes$/.test(name))
-      ledger.otherwiseLost(element, "not needed: the agent announces the address itself")
+      ledger.otherwiseLost(element, notNeeded("the agent announces the address itself"))
   }
   const given = take(cib, primitive, primitive.type === "IPv6addr" ? "ipv6addr" : "ip", "address")
   const address = parseAddress(given ?? "")
@@ -155,7 +155,8 @@ function ocfParameters(cib: Cib, primitive: Primitive): Table | undefined {
   const kept = [...primitive.parameters].flatMap(([name, { value, element }]) => {
     if (name === "OCF_CHECK_LEVEL") return []
     const isSecret = looksSecret(name, value)
-    if (isSecret) cib.ledger.note(element, "lost", "may hold a password, so it is not copied", [primitive])
+    if (isSecret)
+      cib.ledger.note(element, "lost", withoutReview("may hold a password, so it is not copied"), [primitive])
     else cib.ledger.note(element, "kept", "in `parameters`", [primitive])
     return isSecret ? [] : [[name, value]]
   })

@@ -1,5 +1,5 @@
 /** Looks things up in the CIB as Pacemaker does: sections, `id-ref`, and sets of name-value pairs. */
-import { inputFailure } from "../draft.ts"
+import { inputFailure, notNeeded } from "../draft.ts"
 import { Ledger, type Owner } from "./ledger.ts"
 import { scoreOf } from "./values.ts"
 import { childrenOf, type Element, readConfigurationSection, subtree, titleOf } from "./xml.ts"
@@ -95,9 +95,9 @@ export class Cib {
         continue
       }
       for (const { name, value, element } of pairs) {
-        if (value === "#default") this.ledger.otherwiseLost(element, "not needed: selects the default")
+        if (value === "#default") this.ledger.otherwiseLost(element, notNeeded("selects the default"))
         else if (settings.has(name))
-          this.ledger.otherwiseLost(element, "not needed: another value overrides it")
+          this.ledger.otherwiseLost(element, notNeeded("another value overrides it"))
         else settings.set(name, { value, element })
       }
     }

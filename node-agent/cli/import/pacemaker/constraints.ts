@@ -2,10 +2,11 @@
  * Reads the constraints as relations between primitives, with resource sets, tags and templates expanded.
  * A mandatory constraint that has no counterpart refuses the resources that it restricts.
  */
+import { notNeeded } from "../draft.ts"
 import type { Cib } from "./cib.ts"
 import type { Node } from "./corosync.ts"
 import type { Primitive, Resources } from "./resources.ts"
-import { attributeOf, type CheckUse, checkUseOf, conditionOf, isSensor } from "./rules.ts"
+import { attributeOf, type CheckUse, checkUseOf, isSensor, requirementOfRule } from "./rules.ts"
 import { infinity, matcherOf, roleOf, scoreOf, truthOf } from "./values.ts"
 import { childrenOf, type Element } from "./xml.ts"
 
@@ -67,7 +68,7 @@ export class Constraints {
     const sets = childrenOf(element, "resource_set")
     const named = this.#named(element)
     const all = named.flatMap(({ members }) => members)
-    ledger.otherwiseLost(element, "not needed: it restricts no resource of a service")
+    ledger.otherwiseLost(element, notNeeded("it restricts no resource of a service"))
     if (tag === "rsc_ticket") ledger.refuse(element, "Booth's tickets are not imported; see [[ticket]]", all)
     else if (!["rsc_location", "rsc_colocation", "rsc_order"].includes(tag))
       ledger.refuse(element, "the import does not know it here", all)
@@ -228,7 +229,7 @@ export class Constraints {
   #location(element: Element, named: readonly Mention[]): void {
     const { ledger } = this.#cib
     const { id = "", node, score } = element.attributes
-    ledger.noteAttribute(element, "resource-discovery", "lost", "not needed: only a service's nodes probe it")
+    ledger.noteAttribute(element, "resource-discovery", "lost", notNeeded("only a service's nodes probe it"))
     const rules = childrenOf(element, "rule").map((rule) => this.#cib.resolve(rule))
     for (const { members, role } of named) {
       const refuse = (reason: string): void => ledger.refuse(element, reason, members)
@@ -256,7 +257,7 @@ export class Constraints {
 
   /** A text is the reason for a refusal. */
   #effectOf(rule: Element): Pick<Location, "scores" | "check"> | string {
-    const condition = conditionOf(this.#cib, rule)
+    const condition = requirementOfRule(this.#cib, rule)
     const score = scoreOf(rule.attributes.score)
     if (condition?.attribute === "#uname" && score !== undefined) {
       const nodes = this.#nodes.filter(({ uname }) => condition.holds(uname))

@@ -7,11 +7,15 @@ import { corosyncLines } from "../../../qnetd/host/corosync-conf.ts"
 import { usageFailure } from "../../command.ts"
 import {
   type DraftNode,
+  type Explanation,
   type GivenLinks,
   inputFailure,
   type LedgerEntry,
   Names,
+  notNeeded,
+  remarkOf,
   type Verdict,
+  withoutReview,
 } from "../draft.ts"
 import type { Cib } from "./cib.ts"
 import type { Element } from "./xml.ts"
@@ -35,7 +39,7 @@ interface Line {
   readonly path: string
   readonly key: string
   readonly value: string
-  outcome?: readonly [Verdict, string]
+  outcome?: readonly [Verdict, Explanation]
 }
 
 /** The settings of one `node` section. */
@@ -68,12 +72,12 @@ export function readMembership(file: string, text: string, cib: Cib, given: Give
     cib.ledger.questions.add("the quorum device is not used any more; give `init` a witness in its place.")
   const ledger = lines.map((each) => {
     const [verdict, reason] = each.outcome ?? generalOutcome(each)
-    return { file, line: each.line, verdict, setting: `${each.path}.${each.key}`, reason }
+    return { file, line: each.line, setting: `${each.path}.${each.key}`, ...remarkOf(verdict, reason) }
   })
   return { cluster, profile, nodes, tieBreaker: isOn ? tieBreaker : undefined, ledger }
 }
 
-function decide(line: Line | undefined, verdict: Verdict, reason: string): void {
+function decide(line: Line | undefined, verdict: Verdict, reason: Explanation): void {
   if (line !== undefined) line.outcome = [verdict, reason]
 }
 
@@ -154,7 +158,12 @@ function nodesOf(listed: readonly Listed[], cib: Cib, given: GivenLinks, port: n
     )
     for (const [link, ring] of rings.entries()) {
       if (link >= links.length) decide(ring, "lost", "replaced by --link")
-      else decide(ring, "changed", `link ${links[link]} of ${name}, on a port that Corosync does not use`)
+      else
+        decide(
+          ring,
+          "changed",
+          withoutReview(`link ${links[link]} of ${name}, on a port that Corosync does not use`),
+        )
     }
     return { name, uname, element, links, keys: votes === 1 ? {} : { votes } }
   })
@@ -191,20 +200,20 @@ function hostsOf(rings: readonly Line[], given: readonly string[]): readonly str
   return rings.map((ring) => given[names.indexOf(ring)] ?? bracketed(ring.value))
 }
 
-const generalOutcomes: readonly (readonly [RegExp, Verdict, string])[] = [
+const generalOutcomes: readonly (readonly [RegExp, Verdict, Explanation])[] = [
   [/^quorum\.(two_node|device\.(?!heuristics))/, "changed", "a witness decides between two halves"],
   [/^quorum\.device\.heuristics\./, "lost", "quorum does not depend on programs; use a [[check]]"],
-  [/^quorum\.(provider|expected_votes)$/, "lost", "not needed: quorum follows from the nodes' votes"],
+  [/^quorum\.(provider|expected_votes)$/, "lost", notNeeded("quorum follows from the nodes' votes")],
   [/^quorum\.wait_for_all$/, "lost", "the services start as soon as there is quorum"],
   [/^quorum\.(last_man|allow_down)/, "lost", 'see policy = "last-man-standing", which needs a witness'],
-  [/^logging\./, "lost", "not needed: the agent logs to the journal"],
-  [/^totem\.(crypto_|secauth|key)/, "lost", "not needed: links are always encrypted, with new keys"],
-  [/^totem\./, "lost", "not needed: tunes Corosync's own protocol"],
-  [/^(system|qb|uidgid|service|amf|aisexec|resources)?\./, "lost", "not needed: concerns only Corosync"],
+  [/^logging\./, "lost", notNeeded("the agent logs to the journal")],
+  [/^totem\.(crypto_|secauth|key)/, "lost", notNeeded("links are always encrypted, with new keys")],
+  [/^totem\./, "lost", notNeeded("tunes Corosync's own protocol")],
+  [/^(system|qb|uidgid|service|amf|aisexec|resources)?\./, "lost", notNeeded("concerns only Corosync")],
 ]
 
-function generalOutcome({ path, key, value }: Line): readonly [Verdict, string] {
-  if (path === "quorum" && value === "0") return ["lost", "not needed: it is off"]
+function generalOutcome({ path, key, value }: Line): readonly [Verdict, Explanation] {
+  if (path === "quorum" && value === "0") return ["lost", notNeeded("it is off")]
   if (path === "nozzle") return ["lost", "there is no network interface over the cluster's links"]
   const [, verdict = "lost", reason = "has no counterpart"] =
     generalOutcomes.find(([pattern]) => pattern.test(`${path}.${key}`)) ?? []

@@ -4,7 +4,7 @@
  */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { unfencingAgents } from "../../../../protocol/configuration/checks/unfencing.ts"
-import { Names, type Table } from "../draft.ts"
+import { Names, notNeeded, type Table, withoutReview } from "../draft.ts"
 import type { Setting } from "./cib.ts"
 import type { Node } from "./corosync.ts"
 import { sbdQuestion } from "./options.ts"
@@ -162,18 +162,20 @@ function deviceKeys(surroundings: Surroundings, primitive: Primitive): Pick<Devi
     if (/^pcmk_host_(list|map|check|argument)$/.test(key))
       ledger.note(element, "kept", "`nodes` and `plugs`", [primitive])
     else if (/^(pcmk_delay_(base|max)|delay)$/.test(key))
-      ledger.otherwiseLost(element, "not needed: only the side with quorum fences, so there is no race")
+      ledger.otherwiseLost(element, notNeeded("only the side with quorum fences, so there is no race"))
     else if (/^(pcmk_|action$|stonith_timeout$|priority$)/.test(key)) continue
     else if (looksSecret(key, value)) {
       secrets.push(key)
-      ledger.note(element, "changed", "not copied; belongs in the device's `secrets_file`", [primitive])
+      ledger.note(element, "changed", withoutReview("not copied; belongs in the device's `secrets_file`"), [
+        primitive,
+      ])
     } else {
       kept.push([key, value])
       ledger.note(element, "kept", "in `parameters`", [primitive])
     }
   }
   for (const element of primitive.operations)
-    ledger.otherwiseLost(element, "not needed: each node checks the device every five minutes")
+    ledger.otherwiseLost(element, notNeeded("each node checks the device every five minutes"))
   const actions = [parameters.get("pcmk_reboot_action"), property(surroundings, "action")]
   const action = actions.some((each) => /^(power)?off$/.test(each?.value ?? "")) ? "off" : "reboot"
   for (const each of actions)
@@ -202,7 +204,7 @@ function levelsOf(
   const { ledger } = cib
   const topology = cib.section("fencing-topology")
   const isUnclear = (level: Element): boolean => appliesTo(level, node) === undefined
-  for (const level of topology) ledger.otherwiseLost(level, "not needed: it names no node of the cluster")
+  for (const level of topology) ledger.otherwiseLost(level, notNeeded("it names no node of the cluster"))
   // An unclear level may demand two devices together for this node, so no device is trusted alone.
   for (const level of topology.filter(isUnclear))
     ledger.refuse(level, "the import cannot tell its nodes, so it imports no device; use `target`", [])

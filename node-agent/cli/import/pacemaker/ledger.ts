@@ -2,7 +2,16 @@
  * Accounts for the CIB. The entries come from a walk over the whole configuration section, so an element or
  * attribute that no reader has looked at is still listed, as lost.
  */
-import { type LedgerEntry, type Verdict, verdicts } from "../draft.ts"
+import {
+  type Explanation,
+  type LedgerEntry,
+  notNeeded,
+  type Remark,
+  remarkOf,
+  type Verdict,
+  verdicts,
+  withoutReview,
+} from "../draft.ts"
 import { type Element, subtree, titleOf } from "./xml.ts"
 
 /** A resource that settings belong to. If it is refused, they are not in the draft either. */
@@ -11,9 +20,7 @@ export interface Owner {
   refusal: string | undefined
 }
 
-interface Note {
-  readonly verdict: Verdict
-  readonly reason: string
+interface Note extends Remark {
   readonly owners?: readonly Owner[]
   /** The reason names another element. */
   readonly isDerived?: true
@@ -72,21 +79,21 @@ export class Ledger {
   readonly #attributes = new Map<Element, Map<string, Note>>()
 
   /** An element that several resources share gets the worst verdict among those in the draft. */
-  note(element: Element, verdict: Verdict, reason: string, owners: readonly Owner[] = []): void {
+  note(element: Element, verdict: Verdict, reason: Explanation, owners: readonly Owner[] = []): void {
     const notes = this.#notes.get(element) ?? []
-    notes.push({ verdict, reason, owners })
+    notes.push({ ...remarkOf(verdict, reason), owners })
     this.#notes.set(element, notes)
   }
 
   /** Applies only if the element gets no note. */
-  otherwiseLost(element: Element, reason: string): void {
-    this.#fallbacks.set(element, { verdict: "lost", reason })
+  otherwiseLost(element: Element, reason: Explanation): void {
+    this.#fallbacks.set(element, remarkOf("lost", reason))
   }
 
   /** Gives an attribute its own entry, if the element has it. */
-  noteAttribute(element: Element, name: string, verdict: Verdict, reason: string): void {
+  noteAttribute(element: Element, name: string, verdict: Verdict, reason: Explanation): void {
     const notes = this.#attributes.get(element) ?? new Map<string, Note>()
-    this.#attributes.set(element, notes.set(name, { verdict, reason }))
+    this.#attributes.set(element, notes.set(name, remarkOf(verdict, reason)))
   }
 
   refuse(element: Element, reason: string, owners: readonly Owner[]): void {
@@ -109,12 +116,13 @@ export class Ledger {
     return subtree(configuration).flatMap((element) => {
       const note = this.#noteOf(element, decided.get(element.parent))
       decided.set(element, note)
-      const entry = (setting: string, { verdict, reason }: Note): LedgerEntry => ({
+      const entry = (setting: string, { verdict, reason, isNeedless }: Note): LedgerEntry => ({
         file,
         line: element.line,
         verdict,
         setting,
         reason,
+        ...(isNeedless && { isNeedless }),
       })
       const setting = settingOf(element)
       const implied = element.tag === "nvpair" ? ["id", "name", "value"] : ["id"]
@@ -131,7 +139,7 @@ export class Ledger {
   #attributeNote(element: Element, name: string, ofElement: Note): Note | undefined {
     const noted = this.#attributes.get(element)?.get(name)
     if (noted !== undefined || !isInDraft(ofElement)) return noted
-    if (name === "description") return { verdict: "lost", reason: "not needed: only a comment" }
+    if (name === "description") return remarkOf("lost", notNeeded("only a comment"))
     return understands(element.tag, name) ? undefined : { verdict: "lost", reason: "has no counterpart" }
   }
 
@@ -147,7 +155,7 @@ export class Ledger {
     const sharesVerdict = ofParent && (!isInDraft(ofParent) || partsOfConstraints.includes(element.tag))
     if (sharesVerdict && element.parent !== undefined) {
       if (ofParent.verdict === "lost" || ofParent.isDerived) return ofParent
-      return { ...ofParent, reason: `part of ${titleOf(element.parent)}`, isDerived: true }
+      return { ...ofParent, ...withoutReview(`part of ${titleOf(element.parent)}`), isDerived: true }
     }
     if (containers.includes(element.tag)) return { verdict: "kept", reason: "see its entries" }
     return this.#fallbacks.get(element) ?? { verdict: "lost", reason: "has no counterpart" }

@@ -1,6 +1,6 @@
 /** Turns the `op` elements of a primitive into the timeouts and the monitor interval of its resource. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
-import type { Table } from "../draft.ts"
+import { notNeeded, type Table, withoutReview } from "../draft.ts"
 import type { Cib, Setting } from "./cib.ts"
 import type { Primitive } from "./resources.ts"
 import { clamp, durationOf, roleOf, truthOf } from "./values.ts"
@@ -16,8 +16,8 @@ const lostAttributes = {
   "on-fail": "a failed resource is restarted or its service moves, and a failed stop needs fencing",
   "start-delay": "checks begin right after the start",
   "interval-origin": "checks are not aligned to a time of day",
-  "record-pending": "not needed: the status always shows what is in progress",
-  requires: "not needed: a service always needs quorum and its fencing method",
+  "record-pending": notNeeded("the status always shows what is in progress"),
+  requires: notNeeded("a service always needs quorum and its fencing method"),
 }
 
 /** The enabled operation with this name. Of several monitors, the most frequent one for the active role. */
@@ -70,7 +70,7 @@ export function timingKeys(
     ledger.otherwiseLost(
       element,
       /^(start|stop|monitor)$/.test(element.attributes.name ?? "")
-        ? "not needed: this kind of resource is built in, and is checked every second"
+        ? notNeeded("this kind of resource is built in, and is checked every second")
         : "only start, stop and monitor have their own timeouts",
     )
   const take = (key: string, setting: Setting | undefined, max: number, isShared: boolean): string[] => {
@@ -82,7 +82,8 @@ export function timingKeys(
     }
     keys[key] = clamp(duration, 1, max)
     if (duration > max) ledger.note(setting.element, "changed", `${key} = ${max}, the maximum`, [primitive])
-    if (isShared) ledger.note(setting.element, "kept", "written out in each resource", [primitive])
+    if (isShared)
+      ledger.note(setting.element, "kept", withoutReview("written out in each resource"), [primitive])
     return [`${key} = ${keys[key]}`]
   }
   for (const name of names) {

@@ -1,5 +1,5 @@
 /** The parts of the CIB that concern the whole cluster: its properties, nodes, alerts and access rules. */
-import type { Verdict } from "../draft.ts"
+import { type Explanation, notNeeded, type Verdict } from "../draft.ts"
 import type { Cib, Settings } from "./cib.ts"
 import type { Node } from "./corosync.ts"
 import type { Owner } from "./ledger.ts"
@@ -8,24 +8,24 @@ import { childrenOf } from "./xml.ts"
 
 export const noUtilization = "placement does not consider capacity"
 
-const outcomes: readonly (readonly [RegExp, Verdict, string])[] = [
+const outcomes: readonly (readonly [RegExp, Verdict, Explanation])[] = [
   [
     /^(dc-version|cluster-infrastructure|cluster-name|last-lrm-refresh|expected-quorum-votes)$/,
     "lost",
-    "not needed: Pacemaker's own record",
+    notNeeded("Pacemaker's own record"),
   ],
   [
     /^(pe-.*|cluster-(recheck-interval|delay|ipc-limit)|batch-limit|dc-deadtime|.*-(escalation|threshold))$/,
     "lost",
-    "not needed: tunes Pacemaker itself",
+    notNeeded("tunes Pacemaker itself"),
   ],
   [/^(have-watchdog|(stonith|fencing)-watchdog-timeout)$/, "changed", "the agent feeds the watchdog itself"],
   [/^(stonith|fencing)-enabled$/, "changed", "each service has a fencing method, its `proof`"],
   [/^no-quorum-policy$/, "changed", "nodes without quorum stop their services; two nodes need a witness"],
   [/^symmetric-cluster$/, "kept", "decides the `nodes` of each service"],
   [/^(stop-all-resources|is-managed-default)$/, "changed", "decides the `mode` of each service"],
-  [/^(stonith|fencing)-(action|timeout)$/, "lost", "not needed: no fence device uses it"],
-  [/^priority-fencing-delay$/, "lost", "not needed: only the side with quorum fences"],
+  [/^(stonith|fencing)-(action|timeout)$/, "lost", notNeeded("no fence device uses it")],
+  [/^priority-fencing-delay$/, "lost", notNeeded("only the side with quorum fences")],
   [/^placement-strategy$/, "lost", noUtilization],
   [/^maintenance-mode$/, "lost", "a state and no setting; see `quorumbeat maintenance on`"],
 ]
@@ -62,7 +62,7 @@ export function noteNodes(cib: Cib, nodes: readonly Node[]): void {
     for (const set of childrenOf(element, "utilization")) ledger.note(set, "lost", noUtilization)
     for (const [name, pair] of cib.settings([element], "instance_attributes", [])) {
       const isState = name === "standby" || name === "maintenance"
-      const reason = isState ? "not needed: it is off" : "nodes have no attributes"
+      const reason = isState ? notNeeded("it is off") : "nodes have no attributes"
       if (!isState || !truthOf(pair.value)) ledger.note(pair.element, "lost", reason)
       else {
         ledger.note(pair.element, "lost", "a state and no setting; see `quorumbeat node standby NODE`")
@@ -73,14 +73,14 @@ export function noteNodes(cib: Cib, nodes: readonly Node[]): void {
 }
 
 export function noteOtherSections({ ledger, configuration }: Cib): void {
-  const reasons = new Map([
+  const reasons = new Map<string, Explanation>([
     ["alerts", "alert agents are not run; see `quorumbeat alerts --help`"],
     ["acls", "only root can change the cluster"],
-    ["tags", "not needed: constraints that name a tag apply to its resources"],
+    ["tags", notNeeded("constraints that name a tag apply to its resources")],
   ])
   for (const section of configuration.children) {
     const reason = reasons.get(section.tag)
     if (reason !== undefined)
-      ledger.note(section, "lost", section.children.length === 0 ? "not needed: it is empty" : reason)
+      ledger.note(section, "lost", section.children.length === 0 ? notNeeded("it is empty") : reason)
   }
 }

@@ -1,6 +1,6 @@
 /** The keys that say where and when a service runs, from locations and meta attributes. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
-import type { Table, Verdict } from "../draft.ts"
+import { type Explanation, notNeeded, remarkOf, type Table, type Verdict, withoutReview } from "../draft.ts"
 import type { Cib, Settings } from "./cib.ts"
 import type { Location } from "./constraints.ts"
 import type { Node } from "./corosync.ts"
@@ -34,7 +34,8 @@ export function placementOf(
   const isClone = members[0]?.form === "clone"
   const isDefault = nodes.length === surroundings.nodes.length && (spread === 0 || isClone)
   for (const { element, check } of locations)
-    if (check === undefined) cib.ledger.note(element, "changed", `nodes = ${nodes.join(", ")}`, members)
+    if (check === undefined)
+      cib.ledger.note(element, "changed", withoutReview(`nodes = ${nodes.join(", ")}`), members)
   const meta = new Meta(cib, members)
   checkClones(meta, nodes.length)
   const listed = { nodes: isDefault ? undefined : nodes }
@@ -116,12 +117,16 @@ class Meta {
   }
 
   /** Notes the outcome for each member that has the attribute. */
-  judge(name: string, outcomeOf: (value: string, member: Primitive) => readonly [Verdict, string]): void {
+  judge(
+    name: string,
+    outcomeOf: (value: string, member: Primitive) => readonly [Verdict, Explanation],
+  ): void {
     for (const member of this.members) {
       const setting = member.meta.get(name)
       if (setting === undefined) continue
       const [verdict, reason] = outcomeOf(setting.value, member)
-      if (verdict === "refused") this.#cib.ledger.refuse(setting.element, reason, [member])
+      if (verdict === "refused")
+        this.#cib.ledger.refuse(setting.element, remarkOf(verdict, reason).reason, [member])
       else this.#cib.ledger.note(setting.element, verdict, reason, [member])
     }
   }
@@ -134,7 +139,7 @@ class Meta {
 function checkClones(meta: Meta, nodeCount: number): void {
   const demand = (name: string, holds: (value: string) => boolean, refusal: string): void =>
     meta.judge(name, (value, { form }) => {
-      if (form === "single") return ["lost", "not needed: applies only to clones"]
+      if (form === "single") return ["lost", notNeeded("applies only to clones")]
       return holds(value) ? ["kept", "as in Pacemaker"] : ["refused", refusal]
     })
   const isOne = (value: string): boolean => Number(value) === 1
@@ -157,7 +162,7 @@ function checkClones(meta: Meta, nodeCount: number): void {
 /** The members that Pacemaker would not start. */
 function idleMembers(meta: Meta, properties: Settings): readonly Primitive[] {
   const idle = new Set<Primitive>()
-  const judge = (isIdle: boolean, member: Primitive): readonly [Verdict, string] => {
+  const judge = (isIdle: boolean, member: Primitive): readonly [Verdict, Explanation] => {
     if (isIdle) idle.add(member)
     return isIdle ? ["changed", 'mode = "manual"'] : ["kept", "the cluster starts it"]
   }

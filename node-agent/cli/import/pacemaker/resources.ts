@@ -2,6 +2,7 @@
  * Flattens the CIB's resources to primitives, each with what it inherits from its template, its group, its
  * clone and the defaults.
  */
+import { type Explanation, notNeeded, withoutReview } from "../draft.ts"
 import type { Cib, Settings } from "./cib.ts"
 import type { Owner } from "./ledger.ts"
 import { noUtilization } from "./options.ts"
@@ -34,13 +35,13 @@ export interface Resources {
 const primitivesMax = 1_024
 const wrappers = ["group", "clone", "master"]
 
-const metaReasons: readonly (readonly [RegExp, string])[] = [
+const metaReasons: readonly (readonly [RegExp, Explanation])[] = [
   [/^allow-migrate$/, "there is no live migration: a move stops the resource and starts it again"],
-  [/^(notify|interleave|clone-min)$/, "not needed: concerns how Pacemaker runs clones"],
-  [/^(requires|provides)$/, "not needed: a service always needs quorum and its fencing method"],
+  [/^(notify|interleave|clone-min)$/, notNeeded("concerns how Pacemaker runs clones")],
+  [/^(requires|provides)$/, notNeeded("a service always needs quorum and its fencing method")],
   [
     /^(target-role|is-managed|resource-stickiness|migration-threshold|failure-timeout|clone-.*|globally-unique)$/,
-    "not needed: applies to no service that can use it",
+    notNeeded("applies to no service that can use it"),
   ],
   [/^priority$/, "services have no priorities"],
   [/^multiple-active$/, "the older of two running instances is stopped"],
@@ -53,13 +54,13 @@ export function readResources(cib: Cib): Resources {
   const defaults = childrenOf(cib.configuration, "rsc_defaults")
   const visit = (element: Element, parents: readonly Element[]): void => {
     if (element.tag === "template") {
-      cib.ledger.otherwiseLost(element, "not needed: no resource uses it")
+      cib.ledger.otherwiseLost(element, notNeeded("no resource uses it"))
     } else if (wrappers.includes(element.tag)) {
       members.set(element, [])
       for (const child of element.children)
         if (["primitive", ...wrappers].includes(child.tag)) visit(child, [element, ...parents])
       cib.ledger.refuseUnknown(element, members.get(element) ?? [])
-      cib.ledger.otherwiseLost(element, "not needed: no service comes from it")
+      cib.ledger.otherwiseLost(element, notNeeded("no service comes from it"))
     } else {
       if (primitives.length === primitivesMax) cib.fail(element, `more than ${primitivesMax} resources`)
       const template = templateOf(cib, element)
@@ -102,7 +103,8 @@ function readPrimitive(
     ledger.refuse(element, "bundles are not supported; run the container with ocf:heartbeat:podman", [owner])
   else if (element.tag !== "primitive") ledger.refuse(element, "the import does not know it here", [owner])
   else for (const holder of own) ledger.refuseUnknown(holder, [owner])
-  if (template !== undefined) ledger.note(template, "changed", "written out in each resource", [owner])
+  if (template !== undefined)
+    ledger.note(template, "changed", withoutReview("written out in each resource"), [owner])
   const holders = [...own, ...parents]
   for (const set of holders.flatMap((holder) => childrenOf(holder, "utilization")))
     ledger.note(set, "lost", noUtilization)

@@ -3,7 +3,7 @@
  * of a `ping` or `ethmonitor` clone is evaluated for each value that the agent can set, and becomes a check.
  */
 import { deviceName } from "../../../../protocol/configuration/values.ts"
-import type { Table } from "../draft.ts"
+import { type Table, withoutReview } from "../draft.ts"
 import { agentOf } from "./agents.ts"
 import type { Cib } from "./cib.ts"
 import { operationOf } from "./operations.ts"
@@ -28,14 +28,14 @@ const comparisons = new Map<string, (order: number) => boolean>([
 const depthMax = 8
 
 /** Undefined for a rule with dates, with several attributes, or with anything unknown. */
-export function conditionOf(cib: Cib, element: Element, depth = 0): Condition | undefined {
+export function requirementOfRule(cib: Cib, element: Element, depth = 0): Condition | undefined {
   const probe = { refusal: undefined }
   if (depth > depthMax || !["rule", "expression"].includes(element.tag)) return undefined
   const resolved = cib.resolve(element)
   cib.ledger.refuseUnknown(resolved, [probe])
   if (probe.refusal !== undefined) return undefined
   if (element.tag === "expression") return comparisonOf(element)
-  const read = resolved.children.map((child) => conditionOf(cib, child, depth + 1))
+  const read = resolved.children.map((child) => requirementOfRule(cib, child, depth + 1))
   const parts = read.filter((part) => part !== undefined)
   const attribute = parts[0]?.attribute
   if (attribute === undefined || read.some((part) => part?.attribute !== attribute)) return undefined
@@ -104,7 +104,8 @@ export function checkKeys(cib: Cib, { sensor, needsAll }: CheckUse): Table {
   const { ledger } = cib
   const take = (name: string): string | undefined => {
     const setting = sensor.parameters.get(name)
-    if (setting !== undefined) ledger.note(setting.element, "changed", "part of the check", [sensor])
+    if (setting !== undefined)
+      ledger.note(setting.element, "changed", withoutReview("part of the check"), [sensor])
     return setting?.value
   }
   const refuse = (reason: string): void => ledger.refuse(sensor.element, reason, [sensor])

@@ -3,7 +3,7 @@ import { hazardRefusals } from "../../../../protocol/configuration/checks/hazard
 import { readConfigText, sha256Hex } from "../../../host/files/toml-file.ts"
 import { kinds } from "../../../resources/kinds.ts"
 import { usageFailure } from "../../command.ts"
-import type { Draft, GivenLinks, Imported } from "../draft.ts"
+import { type Draft, type GivenLinks, type Imported, notNeeded, reviewsOf } from "../draft.ts"
 import { draftText } from "../draft-text.ts"
 import { Cib } from "./cib.ts"
 import { Constraints } from "./constraints.ts"
@@ -45,19 +45,20 @@ export function translatePacemaker(corosync: Input, cibInput: Input, links: Give
   const devices = primitives.filter(({ standard }) => standard === "stonith")
   const { fences, fenced } = readFencing(surroundings, devices, (fences) => whyInvalid({ fences }))
   for (const sensor of primitives.filter(isSensor))
-    cib.ledger.otherwiseLost(sensor.element, "not needed: no rule that was imported uses it")
+    cib.ledger.otherwiseLost(sensor.element, notNeeded("no rule that was imported uses it"))
   const defaults = cib.settings(childrenOf(cib.configuration, "op_defaults"), "meta_attributes", [])
   const defaultTimeout = defaults.get("timeout") ?? properties.get("default-action-timeout")
   if (defaultTimeout !== undefined)
-    cib.ledger.otherwiseLost(defaultTimeout.element, "not needed: no resource uses it")
+    cib.ledger.otherwiseLost(defaultTimeout.element, notNeeded("no resource uses it"))
   const constraints = new Constraints(cib, resources, nodes)
   const parts = buildServices(
     { ...surroundings, constraints, defaultTimeout, fenced, whyInvalid },
     primitives.filter((primitive) => primitive.standard !== "stonith" && !isSensor(primitive)),
   )
+  const entries = [...ledger, ...cib.ledger.entries(cib.file, cib.configuration)]
   return {
-    draft: { ...empty, ...parts, fences, questions: [...cib.ledger.questions] },
-    ledger: [...ledger, ...cib.ledger.entries(cib.file, cib.configuration)],
+    draft: { ...empty, ...parts, fences, questions: [...cib.ledger.questions, ...reviewsOf(entries)] },
+    ledger: entries,
   }
 }
 

@@ -465,17 +465,18 @@ it("asks about lost bans, reactions, fencing, nodes and ping counts", () => {
     expect(draft.questions.join()).toContain(part)
 })
 
-it("an OCF resource keeps its name, check level and recovery", () => {
+it("an OCF resource keeps its name, check level and recovery, and each difference is a thing to do", () => {
   const id = "a-name-that-is-too-long-for-a-resource"
   const settings = [
     parameters({ OCF_CHECK_LEVEL: "10" }),
-    meta({ "migration-threshold": "3" }),
-    operations({ name: "monitor", interval: "5s" }),
+    meta({ "migration-threshold": "3", "allow-migrate": "true" }),
+    operations({ name: "monitor", interval: "5s", "start-delay": "1min" }),
   ]
   const imported = importPacemaker(cibOf({ resources: primitive(id, "ocf:heartbeat:Dummy", ...settings) }))
   expectValid(imported)
   expect(imported.draft.services[0]?.resources).toMatchObject([
     { instance: id, check_level: 10, parameters: undefined, restart_limit: 2, monitor_failures: 1 },
   ])
-  expect(imported.draft.questions.join()).toContain("failure_timeout_s")
+  for (const word of ["allow-migrate", "start-delay", "failure_timeout_s"])
+    expect(imported.draft.questions.join()).toContain(word)
 })
