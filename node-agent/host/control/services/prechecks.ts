@@ -2,9 +2,11 @@
  * Checks whether this node could start a service that is stopped here, and reports changes (SPEC S31). The
  * checks spawn no process, so they cost next to nothing.
  */
+
 import type { ExpectedObstacle, Obstacle } from "../../../core/step/obstacle.ts"
 import { kindOf } from "../../../resources/kinds.ts"
 import type { Resource } from "../../../resources/resource.ts"
+import { isVisible } from "./sequence/obstacles.ts"
 import { atNextTick } from "./ticks.ts"
 
 /** Times in ms between two checks. An operator who repairs something should see the effect at once. */
@@ -12,8 +14,6 @@ const intervals = { passed: 5_000, failed: 1_000 }
 
 export interface PrecheckOptions {
   readonly resources: readonly Resource[]
-  /** False if an earlier resource may provide the resource's files. */
-  readonly isVisible: (resource: Resource) => boolean
   /** The service runs only with others, which may provide files as well. */
   readonly hasCompanions: boolean
   /** Why the resource's monitor keeps failing while the service is stopped. */
@@ -70,7 +70,7 @@ export class Prechecks {
 
   /** The first obstacle that is certain, or else the first one. */
   async #find(): Promise<ExpectedObstacle | undefined> {
-    const { resources, isVisible, hasCompanions, probeFailure } = this.#options
+    const { resources, hasCompanions, probeFailure } = this.#options
     const ofService = await this.#options.ofService()
     if (ofService !== undefined) return ofService
     const remarks = this.#options.remarks()
@@ -79,7 +79,8 @@ export class Prechecks {
       // A check that fails shows no obstacle. The resource's monitor reports what is wrong.
       const obstacle = await resource.precheck().catch(() => undefined)
       if (obstacle === undefined) continue
-      if (isVisible(resource) && !(hasCompanions && kindOf(resource.config).needsFiles)) return obstacle
+      if (isVisible(resources, resource) && !(hasCompanions && kindOf(resource.config).needsFiles))
+        return obstacle
       const detail = `${obstacle.detail}, unless an earlier resource provides it`
       uncertain ??= { ...obstacle, detail, isUncertain: true }
     }

@@ -25,7 +25,6 @@ import {
   type ServiceContext,
 } from "../../../resources/context.ts"
 import { driverOf } from "../../../resources/drivers.ts"
-import { kindOf } from "../../../resources/kinds.ts"
 import { type Finding, neverStarted, type Resource } from "../../../resources/resource.ts"
 import { rightUntil } from "../../files/lease.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
@@ -41,6 +40,7 @@ import { Pointers } from "./pointers.ts"
 import { Prechecks } from "./prechecks.ts"
 import { createKeeper, type ReplicaKeeper } from "./replica/keeper.ts"
 import { Notifier } from "./sequence/notifier.ts"
+import { firstObstacle, isVisible, obstacleOf, standingObstacle } from "./sequence/obstacles.ts"
 import { cancelledByStop, endOperations, type Sequence, startFrom, stopAll } from "./sequence/sequence.ts"
 import { VerifiedResource } from "./sequence/verified-resource.ts"
 
@@ -130,7 +130,7 @@ export class ServiceRunner {
       this.#replica ??= keeper
       const resource = keeper?.primary ?? driverOf(config).create(config, context)
       this.#resources.push(resource)
-      const isDependent = hasCompanions || !this.#isVisible(resource)
+      const isDependent = hasCompanions || !isVisible(this.#resources, resource)
       this.#members.push(new VerifiedResource(resource, context, { isDependent, isPrimary }))
     }
     if ("proof" in service && service.proof.kind === "gate")
@@ -138,7 +138,6 @@ export class ServiceRunner {
     this.#prechecks = new Prechecks({
       ofService: () => this.#bypass?.obstacle(),
       resources: this.#resources,
-      isVisible: (resource) => this.#isVisible(resource),
       hasCompanions,
       remarks: () => this.#members.flatMap(({ remark }) => remark ?? []),
       // A replica is not stopped, and its keeper reports its faults.
@@ -156,7 +155,7 @@ export class ServiceRunner {
       alwaysPasses: (resource) =>
         this.#members.some((each) => each.resource === resource && each.alwaysPasses),
       checked: () => this.#prechecks.noteImpairment(this.impairments[0]),
-      obstacleOf: (resource) => this.#obstacleOf(resource),
+      obstacleOf: (resource) => obstacleOf(this.#resources, resource),
       emit: options.emit,
       printed: (from, text) => options.printed(service.name, from, text),
       stoppedIntervalMin: options.stoppedIntervalMin,
@@ -334,7 +333,9 @@ export class ServiceRunner {
     }
     if (findings.every((finding) => finding.kind === "stopped")) {
       if (this.#hasProcesses()) return this.#found("unknown", "processes of its start are still running")
-      const obstacle = await (activation === undefined ? this.#standingObstacle() : this.#nextObstacle())
+      const obstacle = await (activation === undefined
+        ? standingObstacle(this.#resources)
+        : this.#nextObstacle())
       await this.#markStopped()
       return { ...this.#found("stopped"), obstacle }
     }
@@ -384,7 +385,7 @@ export class ServiceRunner {
       const until = rightUntil(this.#options.runtimeDirectory, this.name, right)
       // The lease may have been renewed since the start was refused.
       const isLate = cause instanceof NotBegun || monotonicNow() >= until
-      const obstacle = isLate ? tooLate : await this.#obstacleOf(resource)
+      const obstacle = isLate ? tooLate : await obstacleOf(this.#resources, resource)
       return { ...(await this.#failedStart(reason, begun)), obstacle }
     }
     this.#activity = "running"
@@ -398,36 +399,11 @@ export class ServiceRunner {
     return left === undefined ? { reason } : { reason: `not-stopped: ${reason}; ${left}`, mayStillRun: true }
   }
 
-  /** Returns what prevents this node from running a resource, apart from faults of the resource itself. */
-  async #obstacleOf(resource: Resource): Promise<Obstacle | undefined> {
-    return this.#isVisible(resource) ? await resource.obstacle() : undefined
-  }
-
-  /**
-   * A program may be on a disk that an earlier resource mounts. Only a start shows whether it exists, so a
-   * missing program is then treated as a failed start.
-   */
-  #isVisible(resource: Resource): boolean {
-    const earlier = this.#resources.slice(0, this.#resources.indexOf(resource))
-    return !kindOf(resource.config).needsFiles || !earlier.some(({ config }) => kindOf(config).providesFiles)
-  }
-
   async #nextObstacle(): Promise<Obstacle | undefined> {
     const unwritten = this.#recordPhase("stopping")
     removeActivation(this.#options.runtimeDirectory, this.name)
     if (unwritten !== undefined) return { cause: "cannot-write", detail: unwritten }
-    let obstacle = (await this.#bypass?.obstacle()) ?? (await this.#standingObstacle())
-    // The address may be in use by the new owner, which must not hide the obstacle of a later resource.
-    for (const resource of this.#resources)
-      if (obstacle === undefined || obstacle.cause === "address-in-use")
-        obstacle = (await this.#obstacleOf(resource)) ?? obstacle
-    return obstacle
-  }
-
-  async #standingObstacle(): Promise<Obstacle | undefined> {
-    let obstacle: Obstacle | undefined
-    for (const resource of this.#resources) obstacle ??= await resource.standingObstacle?.()
-    return obstacle
+    return (await this.#bypass?.obstacle()) ?? (await firstObstacle(this.#resources))
   }
 
   /**

@@ -1,7 +1,8 @@
-/** Adds this node's verdict to a post that is made anyway. Pure. */
+/** Adds this node's verdict to a post that is made anyway. */
 
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { linksOf } from "../../../../protocol/configuration/spare-links.ts"
+import { reasonOf } from "../../../../protocol/result.ts"
 import type { WallTime } from "../../../../protocol/units.ts"
 import { ringKey } from "../../../../protocol/units.ts"
 import type { VerdictSummary } from "../../../../protocol/verdict.ts"
@@ -13,8 +14,8 @@ import {
 import type { ReportedVerdict } from "../../../../protocol/witness/reported-verdict.ts"
 import { encodeSummary, postBytesMax, type Summary } from "../../../../protocol/witness/summaries.ts"
 import { packedOutline } from "../../witness/outline.ts"
-import type { StatusAnswer } from "../api/local-api.ts"
-import { redactedEvent } from "./redaction.ts"
+import type { LocalApi, StatusAnswer } from "../api/local-api.ts"
+import { redactedEvent, redactedStatus } from "./redaction.ts"
 
 type Problems = readonly { readonly text: string; readonly fix: string | undefined }[]
 
@@ -125,4 +126,25 @@ export function firstOf<Line>(lines: readonly Line[], lineOf: (text: string) => 
   if (lines.length <= linesMax) return [...lines]
   const shown = lines.slice(0, linesMax - 1)
   return [...shown, lineOf(`${lines.length - shown.length} more in quorumbeat status`)]
+}
+
+/** The post may carry a claim, so it goes out even if the verdict fails. */
+export function postOf(
+  summary: Summary,
+  config: ClusterConfig,
+  api: Pick<LocalApi, "status" | "answerTo" | "failed">,
+  { judge, depict }: { readonly judge: Judge; readonly depict: Depict },
+  now: WallTime,
+): Summary {
+  const { status } = api
+  let posted = disclosed(summary, config)
+  try {
+    if (status === undefined) return posted
+    const answer = redactedStatus(api.answerTo(status), config)
+    posted = withLinks(withVerdict(posted, answer, judge, now), answer, config)
+    return withOverview(posted, () => depict(answer, config, now))
+  } catch (cause) {
+    api.failed(reasonOf(cause))
+    return posted
+  }
 }

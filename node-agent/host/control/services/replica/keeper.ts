@@ -5,6 +5,7 @@
  * The core decides which node to follow, which nodes to wait for and which node is promoted. This file
  * retries failed actions and reports the results to the core.
  */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { assert } from "../../../../../protocol/assert.ts"
 import type { ResourceConfig } from "../../../../../protocol/configuration/cluster.ts"
@@ -22,19 +23,16 @@ import {
 } from "../../../../resources/resource.ts"
 import { monotonicNow } from "../../../kernel/clock.ts"
 import type { ControlEvent } from "../../messages.ts"
-import { detailsReporter } from "./details.ts"
 import { InstanceJobs } from "./instance-jobs.ts"
 import { InstanceNotes } from "./instance-notes.ts"
 import { provenPosition } from "./proven-position.ts"
 import { type Follow, Rejoins, supersedes } from "./rejoins.ts"
+import { InstanceReporter } from "./reporter.ts"
 
 type WaitFor = ReplicaOrder & { readonly kind: "wait-for" }
 
 /** Delay in ms before a failed action is retried. */
 const retryAfter = 1_000
-
-/** Time in ms between progress reports of a primary. They reveal a replica that falls behind. */
-const progressInterval = 250
 
 interface KeeperOptions {
   /** This node's site. */
@@ -67,7 +65,6 @@ export class ReplicaKeeper {
   #following: Follow | undefined
   #waited: WaitFor | undefined
   #waiting: WaitFor | undefined
-  #asked: string | undefined
   /** The queue of mutually exclusive verbs. Each finishes before the next begins. */
   #last: Promise<unknown> = Promise.resolve()
   #current: AbortController | undefined
@@ -77,14 +74,11 @@ export class ReplicaKeeper {
   /** The wait-for order in progress. It may run in parallel with a promotion, which waits for it. */
   #wait: AbortController | undefined
   #timer: NodeJS.Timeout | undefined
-  #promotions = 0
   /** The promotion has succeeded. */
   #isOpen = false
-  /** The offset in the latest progress report of this promotion. */
-  #offset: number | undefined
   readonly #rejoins = new Rejoins()
   readonly #notes: InstanceNotes
-  readonly #reportDetails: () => Promise<void>
+  readonly #reporter: InstanceReporter
 
   constructor(
     options: KeeperOptions,
@@ -99,7 +93,12 @@ export class ReplicaKeeper {
     this.jobs = this.#createJobs(config)
     const noted = { notes: () => [...this.jobs.notes, ...(replica.notes?.() ?? [])] }
     this.#notes = new InstanceNotes(noted, (notes) => this.#report({ kind: "notes", notes }))
-    this.#reportDetails = detailsReporter(replica, this.#interval, (each) => this.#report(each))
+    this.#reporter = new InstanceReporter(replica, this.#interval, {
+      role: () => this.#role,
+      nodes: context.nodes,
+      verified: (position) => this.jobs.verified(position),
+      report: (each) => this.#report(each),
+    })
     this.primary = {
       config,
       start: (right, signal) => this.#start(right, signal),
@@ -120,7 +119,7 @@ export class ReplicaKeeper {
     return new InstanceJobs(this.#replica, config, {
       role: () => this.#role,
       written: () => {
-        const [epoch, offset] = [this.#waited?.epoch, this.#offset]
+        const [epoch, offset] = [this.#waited?.epoch, this.#reporter.offset]
         const isOpen = this.#role === "primary" && this.#isOpen
         return isOpen && epoch !== undefined && offset !== undefined ? { epoch, offset } : undefined
       },
@@ -163,8 +162,7 @@ export class ReplicaKeeper {
         if (this.#role === "primary" && this.#waiting !== undefined) void this.#waitAgain()
         return
       case "tell-position":
-        this.#asked = order.set
-        void this.#reportPosition(order.set)
+        void this.#reporter.position(order.set)
         return
       case "prepare":
         void this.#prepare()
@@ -177,7 +175,7 @@ export class ReplicaKeeper {
     this.#isOpen = true
     // The next wait-for order is executed immediately.
     this.#waiting = { kind: "wait-for", epoch: "", set: "", nodes: [] }
-    void this.#reportProgress(undefined)
+    void this.#reporter.progress(undefined)
   }
 
   /** The service is stopped here, so the instance is a replica from now on. */
@@ -185,7 +183,7 @@ export class ReplicaKeeper {
     if (this.#role !== "stopped") return
     this.#role = "replica"
     this.#reconcileAfter(0)
-    if (this.#asked !== undefined) void this.#reportPosition(this.#asked)
+    void this.#reporter.position()
   }
 
   /** The runner stops the instance next, and it is not started again. */
@@ -249,7 +247,7 @@ export class ReplicaKeeper {
       const needed = this.#waited?.needed
       const position = needed && (await provenPosition(this.#replica, needed))
       if (position) this.#report({ kind: "fork", epoch: right.epoch, position })
-      void this.#reportProgress(right.epoch)
+      void this.#reporter.progress(right.epoch)
       await this.#exclusively((own) => {
         // The start may have been cancelled while the promotion waited for its turn.
         if (signal.aborted) throw new Error("cancelled")
@@ -371,7 +369,7 @@ export class ReplicaKeeper {
     if (found.kind === "failed") await run("stop")
     await run("start").finally(() => {
       // An operator may have removed or replaced the data meanwhile.
-      if (this.#asked !== undefined) void this.#reportPosition(this.#asked)
+      void this.#reporter.position()
     })
   }
 
@@ -392,7 +390,7 @@ export class ReplicaKeeper {
       const order = this.#followed
       if (order === undefined || this.#role !== "replica") return
       const failure = await failureOf(this.#reconcile(order))
-      await this.#reportDetails()
+      await this.#reporter.details()
       // A newer order has already set the timer again.
       if (order !== this.#followed) return
       if (this.#role === "replica") this.#notes.noteAttempt(failure)
@@ -438,38 +436,6 @@ export class ReplicaKeeper {
   #reportStanding(order: Follow | undefined, isPromotable: boolean): void {
     const epoch = order?.primary?.epoch
     if (epoch !== undefined) this.#report({ kind: "standing", standing: { epoch, isPromotable } })
-  }
-
-  /** Retries until the instance answers, or the core asks about another set. */
-  async #reportPosition(set: string): Promise<void> {
-    while (this.#asked === set && this.#role === "replica") {
-      const position = await this.#replica.position().catch(() => undefined)
-      if (this.#asked !== set || this.#role !== "replica") return
-      if (position !== undefined)
-        return this.#report({ kind: "position", set, position: this.jobs.verified(position) })
-      await sleep(retryAfter)
-    }
-  }
-
-  /** Reports until the role changes or a later promotion takes over the reporting. */
-  async #reportProgress(epoch: string | undefined): Promise<void> {
-    this.#promotions += 1
-    const promotion = this.#promotions
-    this.#offset = undefined
-    while (this.#role === "primary" && promotion === this.#promotions) {
-      const progress = await this.#replica.progress(epoch).catch(() => undefined)
-      if (progress !== undefined && this.#role === "primary") {
-        const { offset, replicas } = progress
-        this.#offset = Math.max(offset, this.#offset ?? 0)
-        const known = replicas.flatMap(({ name, ...reached }) => {
-          const node = this.#context.nodes().find((each) => each.name === name)?.id
-          return node === undefined ? [] : [{ node, ...reached }]
-        })
-        this.#report({ kind: "progress", ...progress, replicas: known })
-      }
-      await this.#reportDetails()
-      await sleep(this.#replica.progressInterval ?? progressInterval)
-    }
   }
 
   #report(reported: InstanceReport): void {
