@@ -18,8 +18,8 @@ import {
   ttlSchema,
   wholeSchema,
 } from "../../protocol/witness/schemas.ts"
-import type { ArbiterRules } from "./arbiter.ts"
 import { isPublicKey } from "./public-key.ts"
+import type { ArbiterRules } from "./state.ts"
 
 /** Enough for 64 nodes with their keys. */
 export const configurationBytesMax = 65_536

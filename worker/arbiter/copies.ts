@@ -15,7 +15,8 @@
 import type { Incarnation, NodeId, SiteId } from "../../protocol/units.ts"
 import type { RefusalReason } from "../../protocol/witness/lease.ts"
 import type { Summary } from "../../protocol/witness/summaries.ts"
-import { type ArbiterState, documentAge, type LastDocument, submissionOf } from "./arbiter.ts"
+import { documentAge, submissionOf } from "./admission.ts"
+import type { ArbiterState, LastDocument } from "./state.ts"
 
 export interface CopyWatch {
   /** By site and node: the incarnations in the last multi-node ring, until a member reports its end. */

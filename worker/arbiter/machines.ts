@@ -4,7 +4,8 @@
  */
 import { type NodeId, type RingId, sameRing } from "../../protocol/units.ts"
 import type { Summary } from "../../protocol/witness/summaries.ts"
-import { type ArbiterState, documentAge, submissionOf } from "./arbiter.ts"
+import { documentAge, submissionOf } from "./admission.ts"
+import type { ArbiterState } from "./state.ts"
 
 export interface Binding {
   readonly node: NodeId

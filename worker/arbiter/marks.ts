@@ -5,8 +5,8 @@
 import { markEnvelopesMax, marksCharactersMax } from "../../protocol/witness/envelope.ts"
 import type { Memo } from "../../protocol/witness/lease.ts"
 import type { Summary } from "../../protocol/witness/summaries.ts"
+import { isNoted } from "./admission.ts"
 import type { Arbitration } from "./arbiter.ts"
-import { isNoted } from "./arbiter.ts"
 
 export interface StoredMarks {
   /** Oldest first. */

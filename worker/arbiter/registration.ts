@@ -8,7 +8,7 @@ import { sameRing } from "../../protocol/units.ts"
 import { parseEnvelope } from "../../protocol/witness/envelope.ts"
 import { quorumLease } from "../../protocol/witness/lease.ts"
 import type { Registration, Reply, Summary } from "../../protocol/witness/summaries.ts"
-import { isOtherProposal, submissionOf } from "./arbiter.ts"
+import { isOtherProposal, submissionOf } from "./admission.ts"
 import { parseConfiguration, type WitnessConfiguration } from "./configuration.ts"
 import type { LeaseEntry } from "./lease-rules.ts"
 

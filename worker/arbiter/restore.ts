@@ -5,7 +5,8 @@
  */
 import { millis, type SiteId, stretched } from "../../protocol/units.ts"
 import type { Summary } from "../../protocol/witness/summaries.ts"
-import type { ArbiterState, Arbitration } from "./arbiter.ts"
+import type { Arbitration } from "./arbiter.ts"
+import type { ArbiterState } from "./state.ts"
 
 export interface Restore {
   /** Differs for each restore. */

@@ -14,18 +14,8 @@ import type { Reply, Summary } from "../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
 import { newEvent } from "../alerts/new-event.ts"
 import { nameOfNode, ofNode, placed } from "../alerts/places.ts"
-import {
-  type ArbiterState,
-  type Arbitration,
-  arbitrate,
-  documentAge,
-  isNoted,
-  type LastDocument,
-  leaseSummaries,
-  type Submission,
-  submissionOf,
-  wantsArbitration,
-} from "../arbiter/arbiter.ts"
+import { documentAge, isNoted, type Submission, submissionOf } from "../arbiter/admission.ts"
+import { type Arbitration, arbitrate, wantsArbitration } from "../arbiter/arbiter.ts"
 import { arbiterRules, type WitnessConfiguration } from "../arbiter/configuration.ts"
 import { type CopyWatch, copiedNodes, noCopies, quietTime, screen } from "../arbiter/copies.ts"
 import type { LeaseEntry } from "../arbiter/lease-rules.ts"
@@ -33,6 +23,7 @@ import { type Bindings, identify, withNodelist } from "../arbiter/machines.ts"
 import { type StoredMarks, withMarks } from "../arbiter/marks.ts"
 import { configurationInReply, registered } from "../arbiter/registration.ts"
 import { advanceRestore, heldKeepalive, type Restore } from "../arbiter/restore.ts"
+import { type ArbiterState, type LastDocument, leaseSummaries } from "../arbiter/state.ts"
 import type { Backlog } from "./budget/backlog.ts"
 import { type Budget, sheddingOf } from "./budget/budget.ts"
 import type { DeletedCluster } from "./configuring.ts"

@@ -26,7 +26,13 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
   [
     "[RS26] a witness that was set back empties its memos",
     "witness-set-back",
-    [patch("worker/arbiter/arbiter.ts", "current = withoutInSyncSets(current)", "current = { ...current }")],
+    [
+      patch(
+        "worker/arbiter/admission.ts",
+        "current = withoutInSyncSets(current)",
+        "current = { ...current }",
+      ),
+    ],
   ],
   [
     "[RS26] a confirmation from a site without a set is ignored",

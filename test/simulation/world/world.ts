@@ -22,7 +22,7 @@ import {
   serviceName,
   wallTime,
 } from "../../../protocol/units.ts"
-import type { ArbiterState } from "../../../worker/arbiter/arbiter.ts"
+import type { ArbiterState } from "../../../worker/arbiter/state.ts"
 import { WorldCopies } from "./copies.ts"
 import { LeaseDisks } from "./lease-disks.ts"
 import { Books } from "./oracle/books.ts"

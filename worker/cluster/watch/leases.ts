@@ -4,8 +4,9 @@ import type { LeaseHolder } from "../../../protocol/witness/lease.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../../alerts/incidents.ts"
 import { newEvent } from "../../alerts/new-event.ts"
-import { type ArbiterState, entryOf, isRolledBack } from "../../arbiter/arbiter.ts"
+import { isRolledBack } from "../../arbiter/admission.ts"
 import type { Restore } from "../../arbiter/restore.ts"
+import { type ArbiterState, entryOf } from "../../arbiter/state.ts"
 
 /** One event for each lease that was granted to a new holder or released. */
 export function leaseEvents(

@@ -19,7 +19,7 @@ import type { Host } from "../../../../node-agent/simulation/machine.ts"
 import { siteLayout } from "../../../../protocol/configuration/votes.ts"
 import { type Epoch, type RingId, type SiteId, sameRing, siteId } from "../../../../protocol/units.ts"
 import { quorumLease } from "../../../../protocol/witness/lease.ts"
-import type { ArbiterState } from "../../../../worker/arbiter/arbiter.ts"
+import type { ArbiterState } from "../../../../worker/arbiter/state.ts"
 import type { Answer } from "../world.ts"
 
 type Entry = OrderedState["commands"][number]

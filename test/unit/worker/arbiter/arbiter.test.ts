@@ -1,7 +1,8 @@
 import { describe, expect, it } from "vitest"
 import { incarnation, millis, nodeId, stretched } from "../../../../protocol/units.ts"
 import { memoBytesMax } from "../../../../protocol/witness/lease.ts"
-import { documentAge, entryOf } from "../../../../worker/arbiter/arbiter.ts"
+import { documentAge } from "../../../../worker/arbiter/admission.ts"
+import { entryOf } from "../../../../worker/arbiter/state.ts"
 import {
   emptyState,
   mandate,

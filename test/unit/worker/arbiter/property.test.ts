@@ -2,8 +2,10 @@ import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { epoch, millis, sameRing } from "../../../../protocol/units.ts"
 import type { LeaseAnswer, LeaseClaim, LeaseHolder, LeaseName } from "../../../../protocol/witness/lease.ts"
-import { type ArbiterState, arbitrate, entryOf, type Submission } from "../../../../worker/arbiter/arbiter.ts"
+import type { Submission } from "../../../../worker/arbiter/admission.ts"
+import { arbitrate } from "../../../../worker/arbiter/arbiter.ts"
 import type { LeaseEntry } from "../../../../worker/arbiter/lease-rules.ts"
+import { type ArbiterState, entryOf } from "../../../../worker/arbiter/state.ts"
 import { emptyState, mandate, releaseOfQuorum, releaseOfTicket, submission, voice } from "./builder.ts"
 
 /** The tag that a claim names: the entry's current one, an older one, or none. */
