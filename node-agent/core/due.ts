@@ -65,6 +65,7 @@ const table: readonly Row[] = [
   serviceDue.clones,
   serviceDue.pointers,
   serviceDue.checks,
+  serviceDue.plugs,
   serviceDue.savedGate,
   quorumDue.sealing,
   serviceDue.fenceCalls,

@@ -11,10 +11,10 @@ import { nextStart, onServiceDrained, renewServices } from "./activations.ts"
 import { onCheckRan, sendChecks } from "./checks/reports.ts"
 import { driveClones, onCloneReport } from "./clones.ts"
 import { nextCommandWork, onOperatorCommand, tickCommands } from "./commands.ts"
+import { onDeviceChecked, reportPlugs } from "./coordinator/device-checks.ts"
 import {
   dropFenceRequests,
   endFenceCalls,
-  onDeviceChecked,
   onFenceConfirmed,
   onFenceFailed,
   onFenceReady,
@@ -171,6 +171,7 @@ export const serviceDue = {
   phases: { run: sendPhases, next: noWakeUp },
   fenceCalls: { run: endFenceCalls, next: noWakeUp },
   fenceRequests: { run: dropFenceRequests, next: noWakeUp },
+  plugs: { run: reportPlugs, next: noWakeUp },
   savedGate: { run: reportSavedGate, next: noWakeUp },
   pointers: { run: sendPointerFaults, next: noWakeUp },
   checks: { run: sendChecks, next: noWakeUp },

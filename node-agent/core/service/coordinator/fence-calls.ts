@@ -37,6 +37,12 @@ export function reportedCalls({ node, now }: ServiceStep): readonly ReportedCall
   return calls.length === 0 ? undefined : calls
 }
 
+/** For heartbeats. A site passes on no call that it has only heard of. */
+export function callsOnOtherSites(step: ServiceStep): readonly (readonly [NodeId, Millis])[] | undefined {
+  const calls = reportedCalls(step)?.filter(({ node }) => step.node.peers.get(node)?.sameSite === false)
+  return calls?.length ? calls.map(({ node, remaining }) => [node, remaining]) : undefined
+}
+
 /** Needs no wake-up, because the token causes steps and a late end is safe. */
 export function expireCalls({ node, now }: ServiceStep): void {
   if (node.fenceCalls.some(({ until }) => until <= now))

@@ -13,9 +13,9 @@ import { after, type Instant, type Millis, millis, type NodeId, ringKey } from "
 import { announcesFencing } from "../../../../protocol/version.ts"
 import { beginAct } from "../../quorum/view.ts"
 import { order, ringVersion } from "../../ring/token.ts"
-import type { NodeEvent, Vouched } from "../../step/events.ts"
+import type { Vouched } from "../../step/events.ts"
 import { report } from "../../step/notices.ts"
-import { log, nameOf, withEntry, withoutEntry } from "../../step/step.ts"
+import { log, nameOf } from "../../step/step.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { expireCalls, learnCall, type ReportedCall } from "./fence-calls.ts"
 
@@ -184,27 +184,6 @@ export function onFenceFailed(step: ServiceStep, operation: number, reason: stri
     again: after(now, millis(wait)),
   })
   report(step, "fence-failed", nameOf(node, attempt.node), reason)
-}
-
-/** Reports each device that fails, and reports when all devices respond again. */
-export function onDeviceChecked(
-  step: ServiceStep,
-  { device, node: target, problem }: NodeEvent & { readonly kind: "fence-device-checked" },
-): void {
-  const { node } = step
-  const key = plugKey(device, target)
-  if (problem === node.deadDevices.get(key)) return
-  node.deadDevices =
-    problem === undefined ? withoutEntry(node.deadDevices, key) : withEntry(node.deadDevices, key, problem)
-  const plug = target === undefined ? "" : `${nameOf(node, target)}: `
-  if (problem !== undefined)
-    report(step, "fence-device-failed", node.self.name, `${device}: ${plug}${problem}`)
-  else if (node.deadDevices.size === 0) report(step, "fence-device-ok", node.self.name, device)
-}
-
-/** Identifies a node's plug, or without a node the whole device. */
-export function plugKey(device: string, target: NodeId | undefined): string {
-  return target === undefined ? device : `${device}:${target}`
 }
 
 /** When attempts become due, if a service is still blocked then. */

@@ -68,7 +68,8 @@ export function placementOf(
   if ("code" in situation) return hold(situation)
   const { record, view } = situation
   const assignment = currentAssignment(record, view)
-  if (assignment === undefined) return takeover(node, situation, assignInOrder)
+  if (assignment === undefined)
+    return strayFencing(node, situation) ?? takeover(node, situation, assignInOrder)
   const { owner } = assignment
   if (assignment.revoked)
     return stuck(node, situation) ?? hold({ code: "stopping", node: nameOf(node, owner) })
@@ -76,10 +77,8 @@ export function placementOf(
   if (reason === undefined && isInMaintenance(node.ordered, service.name))
     return hold({ code: "maintenance" })
   if (reason === undefined) {
-    const stray = situation.condemned && strayOn(node, view, service)
-    if (stray !== undefined && stray === situation.condemned) return { kind: "turn-off", node: stray }
     const waits = owner === stuckOn(view, service) ? stuck(node, situation) : undefined
-    return waits ?? hold(undefined)
+    return strayFencing(node, situation) ?? waits ?? hold(undefined)
   }
   const first = stopsAfter(node, situation, reason)
   if (first !== undefined) return hold({ code: "stops-after", service: first })
@@ -163,6 +162,11 @@ function takeover(node: ServiceState, situation: Situation, assign: typeof assig
   const placement = assign(node, situation, target)
   const first = placement.kind === "assign" ? startsAfter(node, service, view, now) : undefined
   return first === undefined ? placement : hold({ code: "starts-after", service: first })
+}
+
+function strayFencing(node: ServiceState, { service, view, condemned }: Situation): Placement | undefined {
+  const isStray = condemned !== undefined && strayOn(node, view, service) === condemned
+  return isStray ? { kind: "turn-off", node: condemned } : undefined
 }
 
 /** The service waits for a node that cannot stop it. */

@@ -14,7 +14,7 @@ import type { View } from "../../quorum/state.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { obstacleIn } from "../../replicated/cause.ts"
 import { unpassedOn } from "../checks/results.ts"
-import { isActive, isStrayActive } from "../dual-active.ts"
+import { hasOwnerElsewhere, isActive, isStrayActive } from "../dual-active.ts"
 import { hasLasted, type Lasting } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { fenceNodes, hasDevice } from "./fencing.ts"
@@ -43,7 +43,7 @@ export function strayOn(node: ServiceState, view: View, service: ServiceConfig):
     return reported.phase === "stopped" ? isStrayActive(node, service) : isActive(node, reported, service)
   })
   if (stray === undefined || isInMaintenance(node.ordered, service.name)) return undefined
-  return isRunning(view, service) ? stray : undefined
+  return isRunning(view, service) || hasOwnerElsewhere(node, service) ? stray : undefined
 }
 
 function isRunning({ members, phases }: View, { name }: ServiceConfig): boolean {
