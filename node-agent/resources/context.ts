@@ -2,6 +2,7 @@
  * Everything that a driver gets from the agent. Drivers run programs only through it, so each program has a
  * time limit, each change is recorded for the next control process, and no start begins late (SPEC H6, H7).
  */
+
 import { join } from "node:path"
 import type { NodeConfig, ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { type AdjustedInstant, elapsed, type NodeId, type ServiceName } from "../../protocol/units.ts"
@@ -9,6 +10,7 @@ import type { Obstacle } from "../core/step/obstacle.ts"
 import { isRenewed, leaseFilePath, renewalTimeout, rightUntil } from "../host/files/lease.ts"
 import { monotonicNow } from "../host/kernel/clock.ts"
 import type { NetworkInterface } from "../host/kernel/interface.ts"
+import { withCheckLimits } from "../host/programs/bounds.ts"
 import {
   bootId,
   late,
@@ -20,6 +22,7 @@ import {
 import { type Limits, type Outcome, statusOf } from "../host/programs/outcome.ts"
 import { OutputFile } from "../host/programs/output-file.ts"
 import { type Answer, ask } from "../host/programs/query.ts"
+import { canRun, interpreterProblem } from "./interpreter.ts"
 import type { StandbyState } from "./resource.ts"
 
 /** The part of the context that all resources of a service share. */
@@ -183,7 +186,11 @@ export function createContext(
     return statusOf(outcome)
   }
   const query = (question: Question): Promise<Answer> => {
-    const asked = { ...question, environment: environmentOf(question), lingering }
+    const [name = ""] = question.program
+    // A shell would hide why a program cannot be run.
+    const canLimit = canRun(name) && interpreterProblem(name) === undefined
+    const program = canLimit ? withCheckLimits(question.program) : question.program
+    const asked = { ...question, program, environment: environmentOf(question), lingering }
     if (question.logged === undefined) return ask(asked)
     return output().capture("check", (stderr) =>
       ask({ ...asked, stdout: question.logged === "all" ? stderr : undefined, stderr }),

@@ -11,7 +11,6 @@ import type { ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { codeOf } from "../../protocol/result.ts"
 import { type Millis, millis } from "../../protocol/units.ts"
 import type { Obstacle } from "../core/step/obstacle.ts"
-import { withCheckLimits } from "../host/programs/bounds.ts"
 import type { Tracking } from "../host/programs/operation.ts"
 import { NotBegun } from "../host/programs/outcome.ts"
 import type { DriverContext, Question, Right } from "./context.ts"
@@ -114,10 +113,7 @@ export class ProgramResource implements Resource {
     if (this.#programs.line("monitor").length === 0) return this.#remembered()
     const isProbe = this.#state === "stopped" || (this.#state === "unknown" && epoch === neverStarted)
     const invocation = this.#invocation("monitor", epoch, isProbe ? millis(0) : this.config.monitorInterval)
-    // A shell would hide why a program cannot be run.
-    const canLimit = missingProgram(invocation.program[0]) === undefined
-    const program = canLimit ? withCheckLimits(invocation.program) : invocation.program
-    const finding = await this.#context.ask({ ...invocation, program, logged: "all", signal }).then(
+    const finding = await this.#context.ask({ ...invocation, logged: "all", signal }).then(
       ({ status }): Finding => {
         const isUnavailable = isProbe && this.#programs.unavailable.includes(status)
         const detail = `${this.config.name}: ${this.#programs.failure("monitor", status)}`

@@ -1,4 +1,4 @@
-/** Limits of monitors and health checks. The kernel enforces them, also without the agent (SPEC S37.4). */
+/** Limits of programs that start no service. The kernel enforces them without the agent (SPEC S37.4). */
 import { totalmem } from "node:os"
 
 /** In KiB. Runtimes map much more than they use, so a small machine needs the minimum. */

@@ -99,7 +99,7 @@ renewed() {
 }
 [ "$2" -eq 0 ] || before "$2" || renewed "$4" "$5" "$6" || { true >| "$1"; exit ${lateStatus}; }
 [ -z "$7" ] || { ulimit -S -x "$7" || ulimit -S -w "$7"; } 2> /dev/null
-[ "$3" != check ] || ${setCheckLimits}
+case $3 in check | point) ${setCheckLimits} ;; esac
 shift 7
 exec "$@"`
 

@@ -4,13 +4,15 @@
  * Options go to standard input as `name=value` lines, so no secret appears on a command line. The exit status
  * is the answer. Secrets are removed from the agent's output before it is shown.
  */
-import { spawn } from "node:child_process"
 import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
-import { err, ok, type Result } from "../../../../protocol/result.ts"
+import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
 import { readSecret } from "../../files/key.ts"
 import type { Warn } from "../../files/text.ts"
+import { withCheckLimits } from "../../programs/bounds.ts"
 import { asOneLine } from "../../programs/one-line.ts"
-import { endGroup } from "../../programs/processes.ts"
+import { noTimeLimit } from "../../programs/outcome.ts"
+import { terminationGrace } from "../../programs/processes.ts"
+import { type Answer, ask } from "../../programs/query.ts"
 
 export type FenceAction = "on" | "off" | "status" | "monitor"
 
@@ -43,46 +45,27 @@ export async function runFenceAgent(
   const others =
     target.plug === undefined ? given : given.filter(([name]) => name !== "plug" && name !== "port")
   const options = { ...Object.fromEntries(others), ...target, action }
-  const { status, printed } = await run(device, options)
+  const { status, stdout, stderr } = await callAgent(device, options)
   if (status === 0) return ok(action === "status" ? "on" : undefined)
   if (status === offStatus && action === "status") return ok("off")
   const ending = status === undefined ? "not done" : `exit status ${status}`
-  const redacted = shown(printed, Object.values(secrets.value))
+  const redacted = shown(stdout + stderr, Object.values(secrets.value))
   return err(`${device.agent} ${action}: ${ending}${redacted === "" ? "" : `: ${redacted}`}`)
 }
 
-interface Ended {
-  /** `undefined` if the agent exceeded its time limit or could not be run. */
-  readonly status: number | undefined
-  readonly printed: string
-}
-
-function run(device: FenceDevice, options: Readonly<Record<string, string>>): Promise<Ended> {
-  const child = spawn(fenceProgram(device.agent), [], { detached: true, stdio: ["pipe", "pipe", "pipe"] })
-  let printed = ""
-  const note = (chunk: Buffer): void => {
-    printed = (printed + chunk.toString("utf8")).slice(0, printedMax)
-  }
-  child.stdout.on("data", note)
-  child.stderr.on("data", note)
-  // An agent may exit before it has read its options. Its exit status gives the reason.
-  child.stdin.on("error", () => undefined)
-  child.stdin.end(
-    Object.entries(options)
-      .map(([name, value]) => `${name}=${value}\n`)
-      .join(""),
-  )
-  return new Promise((resolve) => {
-    const conclude = (status: number | undefined, text: string): void => {
-      clearTimeout(timer)
-      resolve({ status, printed: text })
-    }
-    const timer = setTimeout(() => {
-      if (child.pid !== undefined) void endGroup(child.pid)
-      conclude(undefined, `no answer within ${device.timeout} ms`)
-    }, device.timeout)
-    child.on("error", (cause) => conclude(undefined, cause.message))
-    child.on("close", (status) => conclude(status ?? undefined, printed))
+/** `status` is undefined if the agent exceeded its time limit, was killed, or could not be spawned. */
+export async function callAgent(
+  { agent, timeout }: Pick<FenceDevice, "agent" | "timeout">,
+  options: Readonly<Record<string, string>>,
+): Promise<Omit<Answer, "status"> & { readonly status: number | undefined }> {
+  // Members rely on the end of a call, even if this process dies or stalls (SPEC S41.4).
+  const killer = ["timeout", "-s", "KILL", String((timeout + terminationGrace) / 1000)]
+  const program = withCheckLimits([...killer, fenceProgram(agent)])
+  const lines = Object.entries(options).map(([name, value]) => `${name}=${value}\n`)
+  const signal = AbortSignal.timeout(timeout)
+  return await ask({ program, input: lines.join(""), timeLimit: noTimeLimit, signal }).catch((cause) => {
+    const stderr = signal.aborted ? `no answer within ${timeout} ms` : reasonOf(cause)
+    return { status: undefined, stdout: "", stderr }
   })
 }
 

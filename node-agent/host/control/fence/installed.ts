@@ -3,35 +3,30 @@
  * its parameters and a readable secrets file.
  */
 
-import { execFile } from "node:child_process"
-import { accessSync, constants } from "node:fs"
 import { unfencingAgents, unfencingRefusal } from "../../../../protocol/configuration/checks/unfencing.ts"
 import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
-import type { NodeId } from "../../../../protocol/units.ts"
-import { interpreterProblem } from "../../../resources/interpreter.ts"
+import { millis, type NodeId } from "../../../../protocol/units.ts"
+import { canRun, interpreterProblem } from "../../../resources/interpreter.ts"
 import { missingParameters, parseOcfMetadata } from "../../../resources/ocf/metadata.ts"
-import { fenceProgram, readSecrets, type Target } from "./agent.ts"
+import { callAgent, fenceProgram, readSecrets, type Target } from "./agent.ts"
 
 export type NamedNodes = readonly { readonly id: NodeId; readonly name: string }[]
 
 /** Returns messages for the operator, or none if all is well. Does not contact the device. */
 export async function fenceProblemsHere(device: FenceDevice, nodes: NamedNodes): Promise<readonly string[]> {
   const program = fenceProgram(device.agent)
-  try {
-    accessSync(program, constants.X_OK)
-  } catch {
-    return [`${program} is missing or not executable`]
-  }
+  if (!canRun(program)) return [`${program} is missing or not executable`]
   const unreadable = interpreterProblem(program)
   if (unreadable !== undefined) return [unreadable]
   const secrets = readSecrets(device)
   if (secrets.kind === "error") return [secrets.error]
   const given = [...Object.keys(device.parameters), ...Object.keys(secrets.value)]
-  const xml = await metadataOf(program)
-  const addressing = addressingIn(device, nodes, secrets.value, xml)
+  const xml = await metadataOf(device)
+  if (xml.kind === "error") return [xml.error]
+  const addressing = addressingIn(device, nodes, secrets.value, xml.value)
   return [
-    ...problemsOfAgent(device.agent, given, xml),
+    ...problemsOfAgent(device.agent, given, xml.value),
     ...(addressing.kind === "ok" ? [] : [addressing.error]),
   ]
 }
@@ -66,11 +61,12 @@ export async function addressingOf(
 ): Promise<Result<Addressing, string>> {
   const { agent } = device
   if (unfencingAgents.includes(agent)) return err(unfencingRefusal(agent))
-  const xml = await metadataOf(fenceProgram(agent))
-  const described = parseOcfMetadata(xml)
+  const xml = await metadataOf(device)
+  if (xml.kind === "error") return xml
+  const described = parseOcfMetadata(xml.value)
   if (described.kind === "read" && described.metadata.needsUnfencing) return err(unfencingRefusal(agent))
   const secrets = readSecrets(device)
-  return secrets.kind === "error" ? secrets : addressingIn(device, nodes, secrets.value, xml)
+  return secrets.kind === "error" ? secrets : addressingIn(device, nodes, secrets.value, xml.value)
 }
 
 /** Parameters that select the machine. */
@@ -117,13 +113,9 @@ export function addressingIn(
 
 const sameMachine = "it would turn off the same machine for each node"
 
-/** The agent's description in XML, in the format of OCF agents. Empty if the agent does not print it. */
-function metadataOf(program: string): Promise<string> {
-  return new Promise((resolve) => {
-    const { stdin } = execFile(program, { timeout: 20_000, maxBuffer: 1 << 20 }, (_cause, printed) => {
-      resolve(printed)
-    })
-    // An agent that exits before it has read the action has printed no metadata.
-    stdin?.on("error", () => undefined).end("action=metadata\n")
-  })
+/** The agent's description in XML, in the format of OCF agents. Empty if the agent exits without one. */
+async function metadataOf({ agent, timeout }: FenceDevice): Promise<Result<string, string>> {
+  const patient = { agent, timeout: millis(Math.max(timeout, 20_000)) }
+  const { status, stdout, stderr } = await callAgent(patient, { action: "metadata" })
+  return status === undefined ? err(`${agent} metadata: ${stderr}`) : ok(stdout)
 }

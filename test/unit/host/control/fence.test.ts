@@ -1,15 +1,20 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { spawnSync } from "node:child_process"
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
 import { type FenceAction, runFenceAgent, shown } from "../../../../node-agent/host/control/fence/agent.ts"
 import { FenceDevices } from "../../../../node-agent/host/control/fence/devices.ts"
-import { addressingIn, problemsOfAgent } from "../../../../node-agent/host/control/fence/installed.ts"
+import {
+  addressingIn,
+  addressingOf,
+  problemsOfAgent,
+} from "../../../../node-agent/host/control/fence/installed.ts"
 import type { ControlEvent } from "../../../../node-agent/host/control/messages.ts"
 import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok } from "../../../../protocol/result.ts"
 import { millis, nodeId } from "../../../../protocol/units.ts"
-import { eventually, inMilliseconds } from "../fixtures.ts"
+import { eventually, inMilliseconds, temporaryDirectory } from "../fixtures.ts"
 
 it("output of a fence agent is shown on one line without secrets, wherever it was cut off", () => {
   expect(shown("login\n  with hunter2 failed\n", ["hunter2"])).toBe("login; with *** failed")
@@ -52,6 +57,30 @@ it("[S15] the plug of a node is not replaced by one among the parameters or secr
   expect(await inputFor("4")).toBe("password=x\nplug=4\naction=off\n")
   expect(await inputFor(undefined)).toBe("plug=2\npassword=x\nport=3\naction=off\n")
 })
+
+it("[S37] a fence agent has a memory limit", async () => {
+  const { device } = scripted('test "$(ulimit -d)" != unlimited')
+  expect(await runFenceAgent(device, "monitor", {})).toEqual(ok(undefined))
+})
+
+it("[S41] a call ends with its timeout although the control process is stalled", async () => {
+  const { device, program } = scripted('sleep 3; touch "$0.off"')
+  const outcome = runFenceAgent({ ...device, timeout: millis(100) }, "off", {})
+  spawnSync("sleep", ["4"])
+  expect(existsSync(`${program}.off`)).toBe(false)
+  expect(await outcome).toMatchObject({ kind: "error" })
+}, 30_000)
+
+it("[S42] a device is not used if its agent was killed before it printed its metadata", async () => {
+  expect(await addressingOf(scripted("kill -9 $$").device, nodes)).toMatchObject({ kind: "error" })
+  expect(await addressingOf(scripted("exit 1").device, nodes)).toMatchObject({ kind: "ok" })
+})
+
+function scripted(text: string) {
+  const program = join(temporaryDirectory(), "fence_own")
+  writeFileSync(program, `#!/bin/sh\n${text}\n`, { mode: 0o700 })
+  return { program, device: { ...deviceOf("pdu"), agent: `../..${program}`, timeout: millis(30_000) } }
+}
 
 it("[S15] two devices of one level confirm only if both are off at the same time", async () => {
   // Two power supplies. Another coordinator turns the first one on again in between.

@@ -6,7 +6,7 @@ import { MonitorTargets } from "../../../../../node-agent/host/control/services/
 import { readStat, sendSignal } from "../../../../../node-agent/host/programs/processes.ts"
 import type { CommandResource } from "../../../../../node-agent/resources/command/description.ts"
 import { millis } from "../../../../../protocol/units.ts"
-import { contextOf } from "../../../../support/driver-context.ts"
+import { contextOf, rightOf, signal } from "../../../../support/driver-context.ts"
 import {
   clusterConfig,
   eventually,
@@ -255,12 +255,17 @@ describe("[S37] bounds", () => {
   })
   const flood = "head -c 20M /dev/zero > /dev/stdout"
 
-  it("a health check cannot take all memory or descriptors", async () => {
+  it("checks, queries and pointers cannot take all memory or descriptors, and a daemon can", async () => {
     const directory = temporaryDirectory()
     const context = contextOf(directory)
     const memory = "$(awk '/^MemTotal/ { print $2 }' /proc/meminfo)"
     const limited = script(directory, `test $(ulimit -d) -lt ${memory}; test $(ulimit -n) -le 4096`)
     expect(await context.run({ ...limited, action: "check" })).toBe(0)
+    const program = ["/bin/sh", ...limited.program.slice(1)]
+    expect(await context.ask({ ...limited, program })).toMatchObject({ status: 0 })
+    const right = rightOf("1.2.3")
+    expect(await context.run({ ...limited, action: "point", right, signal })).toBe(0)
+    expect(await context.run({ ...limited, action: "start", right, signal })).not.toBe(0)
     context.close()
   })
 
