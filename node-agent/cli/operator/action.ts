@@ -43,9 +43,11 @@ export function coreAction<const Described extends Options, const Names extends 
     ) => OperatorCommand | Promise<OperatorCommand>
     /** What the answer at the prompt rests on. It must be known, and the same before and after the prompt. */
     readonly basis?: (status: NodeStatus) => string | undefined
+    /** Waits for what the nodes do after the core has accepted the command. */
+    readonly settle?: ((words: Words<Names>, runtimeDirectory: string) => Promise<void>) | undefined
   },
 ): Description {
-  const { command: commandOf, risk, basis, options, ...text } = description
+  const { command: commandOf, risk, basis, settle, options, ...text } = description
   const common = { ...(risk && confirmation), ...agentOption }
   for (const name of Object.keys(common))
     assert(options?.[name] === undefined, `an action does not redefine --${name}`)
@@ -66,6 +68,7 @@ export function coreAction<const Described extends Options, const Names extends 
       await checkTargetSite(directory, command)
       const awaitEffect = hasTerminal() && !isJson ? await watchMove(directory, command) : undefined
       const result = await commandAgent(directory, command)
+      await settle?.(words, directory)
       show(result, () => result.message)
       if (awaitEffect !== undefined) print(await awaitEffect())
       return exitStatus.done

@@ -20,6 +20,7 @@ import { command } from "../command-line/parse.ts"
 import { extendTicket } from "../joining/extend-ticket.ts"
 import { agentAction, confirmation, coreAction } from "./action.ts"
 import { addService } from "./add-service.ts"
+import { awaitUnguarded } from "./enabled-units.ts"
 import { Instances } from "./instances.ts"
 import { membershipOf } from "./membership.ts"
 import { removeNode } from "./remove-node.ts"
@@ -158,6 +159,7 @@ function onMaintenance(kind: "maintenance-on" | "maintenance-off", summary: stri
     summary,
     words: ["[SERVICE]"],
     command: ([name]) => ({ kind, service: name === undefined ? undefined : serviceName(name) }),
+    settle: kind === "maintenance-on" ? ([name], directory) => awaitUnguarded(name, directory) : undefined,
   })
 }
 

@@ -1,10 +1,12 @@
-/** Disables the units of a new service or a new node at boot, because only the cluster may start them. */
+/** Only the cluster may start its units: disables them at boot, and awaits their release for maintenance. */
 import { setTimeout as sleep } from "node:timers/promises"
-import { reasonOf } from "../../../protocol/result.ts"
+import { ok, reasonOf } from "../../../protocol/result.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
+import { unitNames } from "../../resources/systemd/group.ts"
 import { disableUnit } from "../../resources/systemd/systemctl.ts"
-import { fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
+import { CommandFailure, exitStatus, print, usageFailure, warn } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { filterFindings, type NodeFindings } from "../config/preview/preflight.ts"
 import { onTerminal } from "../interruption.ts"
@@ -89,4 +91,33 @@ async function disableOn(node: string, unit: string, runtimeDirectory: string): 
     return waitingFor(`systemd to disable ${unit}`, () => disableUnit(unit)).then(() => undefined, reasonOf)
   const answer = await askNode(runtimeDirectory, peer, { kind: "disable-unit", unit })
   return answer.kind === "error" ? answer.error : undefined
+}
+
+/** In ms. `systemctl daemon-reload` may take many seconds. */
+const unguardTimeout = 20_000
+
+/** Waits until each member can start the units by hand (SPEC SU6.5). Maintenance is on in any case. */
+export async function awaitUnguarded(only: string | undefined, runtimeDirectory: string): Promise<void> {
+  const deadline = performance.now() + unguardTimeout
+  const doubt = (cause: unknown): void => warn(`systemd may still skip a start by hand: ${reasonOf(cause)}`)
+  const awaitOn = async (name: string, { peers }: StatusAnswer["status"]): Promise<void> => {
+    const peer = peers.find((each) => each.name === name)
+    for (; performance.now() < deadline; await sleep(100)) {
+      const answer = await (peer === undefined
+        ? fetchStatus(runtimeDirectory, "often").then(ok)
+        : askNode<StatusAnswer>(runtimeDirectory, peer, { kind: "status" }))
+      if (answer.kind === "error") throw new Error(answer.error)
+      const { status, drop_ins_pending } = answer.value
+      if (!drop_ins_pending && status.services.filter(isMeant).every((each) => each.maintenance)) return
+    }
+    throw new Error(`${name} has not removed its drop-ins`)
+  }
+  const isMeant = ({ name }: { readonly name: string }): boolean => name === (only ?? name)
+  await waitingFor("systemd to reload its units", async () => {
+    const { services } = await fetchConfiguration(runtimeDirectory)
+    if (!services.some((each) => isMeant(each) && unitNames(each.resources).length > 0)) return
+    const { status } = await fetchStatus(runtimeDirectory)
+    const members = status.ring?.members ?? [status.node.name]
+    await Promise.all(members.map((name) => awaitOn(name, status).catch(doubt)))
+  }).catch(doubt)
 }

@@ -135,11 +135,7 @@ export class SystemdResource implements Resource {
   async stop(epoch: string): Promise<void> {
     const deadline = after(monotonicNow(), this.config.stopTimeout)
     this.#restarts = undefined
-    try {
-      writeFileSync(this.#revocation, "")
-    } catch (cause) {
-      this.#context.log(`the unit can be started until the whole service has stopped: ${reasonOf(cause)}`)
-    }
+    this.#closeGuard()
     const stopped = new Set<string>()
     let reason: string | undefined
     const remains = async (): Promise<Finding> => remainsOf(await this.#read(), this.#processes)
@@ -169,6 +165,8 @@ export class SystemdResource implements Resource {
     const group = await this.#read(signal)
     if (this.#unmet !== undefined) this.#unmet = await this.#unmetCondition()
     const isStandby = this.#context.clone === undefined && this.#context.isActivated?.() === false
+    // After a boot, the activation alone would open the guard, before earlier resources have started.
+    if (isStandby && !existsSync(this.#revocation)) this.#closeGuard()
     return isStandby ? findingOnStandby(group, this.#processes) : this.#judge(group)
   }
 
@@ -192,6 +190,14 @@ export class SystemdResource implements Resource {
     const main = this.#group?.main
     if (main?.UnitFileState !== "enabled" || isGuardedAtBoot(main)) return undefined
     return `${main.Id} is enabled, and would start at boot`
+  }
+
+  #closeGuard(): void {
+    try {
+      writeFileSync(this.#revocation, "")
+    } catch (cause) {
+      this.#context.log(`the unit can be started while its service starts or stops: ${reasonOf(cause)}`)
+    }
   }
 
   get #units(): readonly Unit[] {

@@ -35,8 +35,8 @@ export function isGuardedAtBoot({ Id }: Unit): boolean {
 }
 
 /**
- * Exists from the stop of a resource until its next start. Agents delete unknown lease files at startup, so
- * it does not outlast a downgrade.
+ * Exists from the stop or probe of a resource until its start. Agents delete unknown lease files at startup,
+ * so it does not outlast a downgrade.
  */
 export function revocationPath(runtimeDirectory: string, service: ServiceName, resource: string): string {
   return resolve(runtimeDirectory, `${service}~${resource}.revoked.lease`)
@@ -62,6 +62,8 @@ export class UnitGuards {
   /** Unchanged guards are not written again, because a downgrade deletes them while this agent still runs. */
   #applied: string | undefined
   #needsReload = false
+  /** The last update may have left a guard that is no longer wanted. */
+  #isStale = false
   #problem = ""
 
   constructor(options: GuardOptions) {
@@ -90,6 +92,11 @@ export class UnitGuards {
     this.#update()
   }
 
+  /** Whether systemd may still have a guard that the last status or configuration has ended. */
+  get isBehind(): boolean {
+    return this.#pending > 0 || this.#isStale
+  }
+
   settled(): Promise<void> {
     return this.#last
   }
@@ -98,7 +105,11 @@ export class UnitGuards {
     if (!existsSync(volatile)) return
     this.#pending += 1
     this.#last = this.#last.then(async () => {
-      const [problem = ""] = await this.#apply().catch((cause) => [reasonOf(cause)])
+      this.#isStale = false
+      const [problem = ""] = await this.#apply().catch((cause) => {
+        this.#isStale = true
+        return [reasonOf(cause)]
+      })
       if (problem !== "" && problem !== this.#problem) this.#options.warn(problem)
       this.#problem = problem
       this.#updatedAt = monotonicNow()
@@ -122,6 +133,7 @@ export class UnitGuards {
         removeGuard(path)
         this.#needsReload = true
       } catch (cause) {
+        this.#isStale = true
         problems.push(`${id} cannot be started by hand (${reasonOf(cause)})`)
       }
     }

@@ -149,8 +149,9 @@ describe("Debian's daemons", () => {
   })
 
   step("[SU6] can be started by hand in maintenance, and once their service is removed", async () => {
-    await a1.must("quorumbeat maintenance on mosquitto")
-    await a1.until("systemctl start mosquitto; systemctl is-active mosquitto")
+    const start = "systemctl start mosquitto; systemctl is-active mosquitto"
+    await a1.must(`quorumbeat maintenance on mosquitto; ${start}`)
+    expect(await a2.must(guards)).not.toContain("mosquitto")
     await a1.must("systemctl stop mosquitto; quorumbeat maintenance off mosquitto")
     await a1.until(`${guards} | grep mosquitto`)
     for (const { name } of daemons.slice(1)) await a1.must(`quorumbeat service remove ${name} --yes`)

@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process"
 import { once } from "node:events"
-import { existsSync, mkdirSync, writeFileSync } from "node:fs"
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished } from "vitest"
 import type { DriverContext } from "../../../node-agent/resources/context.ts"
@@ -219,7 +219,23 @@ describe("[H6] [SU4] a stop", () => {
   })
 })
 
+it("[SU6] a standby's guard stays closed while earlier resources start, also after a boot", async () => {
+  const machine = machineWith(db())
+  const isClosed = () => existsSync(join(machine.directory, "db~db.revoked.lease"))
+  await machine.resource.monitor()
+  expect(isClosed()).toBe(false)
+  machine.isOwner = false
+  await machine.resource.monitor()
+  expect(isClosed()).toBe(true)
+})
+
 describe("[SU5] a start", () => {
+  it("[H7] writes the epoch to the unit's file of variables", async () => {
+    const { start, directory } = machineWith(db(active))
+    await start()
+    expect(readFileSync(join(directory, "db.env"), "utf8")).toContain('QUORUMBEAT_EPOCH="1.2.3"\n')
+  })
+
   it("resets the start limit, includes an enabled socket, and outlasts a failure of systemctl", async () => {
     const units = {
       ...db({ ...active, TriggeredBy: "db.socket db.timer" }),

@@ -63,6 +63,8 @@ export interface StatusAnswer {
   readonly impairments?: readonly Impairment[] | undefined
   /** Health ports on which this node cannot listen (SPEC H23). Left out if there are none. */
   readonly unbound_health_ports?: readonly UnboundHealthPort[] | undefined
+  /** The drop-ins of systemd units do not match this status yet (SPEC SU6.5). Otherwise left out. */
+  readonly drop_ins_pending?: true | undefined
   /** When each service last ran on its successor. Older agents do not send it. */
   readonly successor_runs?: readonly SuccessorRun[]
   /** For running services whose addresses depend on the node. Left out if there are none. */
@@ -101,6 +103,7 @@ export class LocalApi {
   witness: { readonly location: string | undefined; readonly answerTimes: readonly number[] } | undefined
   virtualIps: (status: NodeStatus) => readonly ActiveVirtualIps[] = () => []
   unacceptedKey: () => StatusAnswer["unaccepted_key"] = () => undefined
+  areDropInsPending = (): boolean => false
   failedStops: () => readonly FailedStop[] = () => []
   impairments: () => readonly Impairment[] = () => []
   unboundHealthPorts: () => readonly UnboundHealthPort[] = () => []
@@ -259,6 +262,7 @@ export class LocalApi {
       impairments: impairments.length > 0 ? impairments : undefined,
       virtual_ips: virtualIps.length > 0 ? virtualIps : undefined,
       unbound_health_ports: unbound.length > 0 ? unbound : undefined,
+      drop_ins_pending: this.areDropInsPending() || undefined,
       successor_runs: this.successorRuns(status),
     }
   }
