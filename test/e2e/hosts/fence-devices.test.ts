@@ -51,7 +51,12 @@ describe.concurrent("[S15] a fence device", () => {
   })
 
   it.for(unfencingAgents)("whose agent %s needs unfencing is refused", async (agent) => {
-    const problems = await fenceProblemsHere({ agent, parameters: {}, nodes: [] } as unknown as FenceDevice)
+    const problems = await fenceProblemsHere({
+      agent,
+      timeout: 20_000,
+      parameters: {},
+      nodes: [],
+    } as unknown as FenceDevice)
     expect(problems).toContainEqual(expect.stringContaining(`${agent} needs unfencing`))
   })
 

@@ -62,7 +62,7 @@ export async function callAgent(
   const killer = ["timeout", "-s", "KILL", String((timeout + terminationGrace) / 1000)]
   const program = withCheckLimits([...killer, fenceProgram(agent)])
   const lines = Object.entries(options).map(([name, value]) => `${name}=${value}\n`)
-  const signal = AbortSignal.timeout(timeout)
+  const signal = AbortSignal.timeout(Math.ceil(timeout))
   return await ask({ program, input: lines.join(""), timeLimit: noTimeLimit, signal }).catch((cause) => {
     const stderr = signal.aborted ? `no answer within ${timeout} ms` : reasonOf(cause)
     return { status: undefined, stdout: "", stderr }
