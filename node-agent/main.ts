@@ -1,9 +1,9 @@
 /** Entry point of `quorumbeat COMMAND`. It has all commands, also those with a bundle of their own. */
 
-import { CommandFailure, exitStatus, print } from "./cli/command.ts"
 import { overview } from "./cli/command-line/overview.ts"
 import { report, runForUser } from "./cli/command-line/run.ts"
 import { loadCommand } from "./cli/commands.ts"
+import { CommandFailure, exitStatus, print } from "./processes/output.ts"
 
 /** The agent's processes. The agent, its supervisor or `doctor` starts them, so the help omits them. */
 const processes: Readonly<Record<string, (parameters: readonly string[]) => Promise<number>>> = {

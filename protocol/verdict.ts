@@ -64,3 +64,17 @@ export function worstOf(all: readonly { readonly outcome: Outcome }[]): Outcome 
   const has = (outcome: Outcome): boolean => all.some((each) => each.outcome === outcome)
   return has("not-survived") ? "not-survived" : has("unknown") ? "unknown" : "survived"
 }
+
+/** What a sentence calls the node that judges, and its site. */
+export interface Viewpoint {
+  readonly node: string
+  readonly site: string
+  readonly here: string
+}
+
+export const onThisNode: Viewpoint = { node: "this node", site: "this site", here: "here" }
+
+/** For readers at the witness or at another site. */
+export function fromElsewhere({ name, site }: { readonly name: string; readonly site: string }): Viewpoint {
+  return { node: `node ${name}`, site: `site ${site}`, here: `at ${site}` }
+}

@@ -5,13 +5,13 @@ import { printable } from "../../protocol/printable.ts"
 import { reasonOf } from "../../protocol/result.ts"
 import type { VerdictState } from "../../protocol/verdict.ts"
 import { apiSocketPath, type StatusAnswer } from "../host/control/api/local-api.ts"
+import { print } from "../processes/output.ts"
 import type { ClusterReport } from "../qnetd/host/report.ts"
+import { judge, reasonsOf } from "../verdict/verdict.ts"
 import { agentOption, fetchStatus } from "./agent-client.ts"
-import { print } from "./command.ts"
 import { command } from "./command-line/parse.ts"
 import { askService, serviceOption, serviceSocketHere } from "./qnetd/status.ts"
 import { judgeVote, type VoteVerdict } from "./qnetd/verdict.ts"
-import { judge, reasonsOf } from "./status/verdict.ts"
 
 const results = ["OK", "WARNING", "CRITICAL", "UNKNOWN"] as const
 type Result = (typeof results)[number]

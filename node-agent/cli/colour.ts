@@ -3,7 +3,7 @@
  * are added last, so they do not change the width of columns, and no escape from a user's text gets through.
  */
 import { printable } from "../../protocol/printable.ts"
-import { textOutput } from "./command.ts"
+import { textOutput } from "../processes/output.ts"
 
 /** Parameters of the terminal's "select graphic rendition". */
 const codes = { good: "32", warning: "33", bad: "1;31", strong: "1" } as const

@@ -3,7 +3,7 @@
 import { accessSync, constants } from "node:fs"
 import { delimiter, join } from "node:path"
 import { recordEpoch } from "../host/files/epoch.ts"
-import { CommandFailure, exitStatus, usageFailure } from "./command.ts"
+import { CommandFailure, exitStatus, usageFailure } from "../processes/output.ts"
 import { command } from "./command-line/parse.ts"
 
 /** EX_NOPERM of sysexits(3). */

@@ -8,8 +8,8 @@ import { adjustedInstant, type ServiceName, serviceName } from "../../protocol/u
 import { apiSocketPath } from "../host/control/api/local-api.ts"
 import { isRenewed, leaseFilePath, readLease, trialInterval } from "../host/files/lease.ts"
 import { wallNow } from "../host/kernel/clock.ts"
+import { CommandFailure } from "../processes/output.ts"
 import { agentOption } from "./agent-client.ts"
-import { CommandFailure } from "./command.ts"
 import { command } from "./command-line/parse.ts"
 
 /** The only status that makes a unit fail in `ExecCondition=`. With 1 to 254, systemd skips it silently. */

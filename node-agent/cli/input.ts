@@ -3,7 +3,7 @@ import { reasonOf } from "../../protocol/result.ts"
 import { readBounded } from "../host/files/bounded.ts"
 import { readSecretLine } from "../host/files/key.ts"
 import { decodeLeniently, decodeText } from "../host/files/text.ts"
-import { usageFailure, warn } from "./command.ts"
+import { usageFailure, warn } from "../processes/output.ts"
 
 export function readInput(path: string): string {
   const text = decodeText(readBytes(path))

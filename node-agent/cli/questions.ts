@@ -7,8 +7,8 @@ import type { CommandResult } from "../core/step/effects.ts"
 import type { AskCommand } from "../core/step/events.ts"
 import type { Question } from "../host/control/history/answers.ts"
 import { waitingFor } from "../host/kernel/progress.ts"
+import { CommandFailure } from "../processes/output.ts"
 import { askCore } from "./agent-client.ts"
-import { CommandFailure } from "./command.ts"
 
 type Peer = Pick<NodeStatus["peers"][number], "id" | "name" | "state">
 

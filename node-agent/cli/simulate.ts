@@ -4,9 +4,9 @@
  */
 
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../processes/output.ts"
 import type { Outcome, Part, WhatIfOptions } from "../simulation/what-if.ts"
 import { outcomeWords, partName, readPart } from "../simulation/what-if-words.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "./command.ts"
 import { command } from "./command-line/parse.ts"
 import { readConfiguration } from "./config/this-node.ts"
 import { aligned } from "./table.ts"

@@ -1,7 +1,7 @@
 /** Reads times and durations from the command line, and writes times. Errors name the option. */
 import { type WallTime, wallTime } from "../../protocol/units.ts"
 import { wallNow } from "../host/kernel/clock.ts"
-import { usageFailure, warn } from "./command.ts"
+import { usageFailure, warn } from "../processes/output.ts"
 
 const day = 86_400_000
 const units: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: day }
@@ -74,14 +74,4 @@ function hasNamedDate(text: string): boolean {
 
 function exists(year: number, month: number, dayOfMonth: number): boolean {
   return new Date(Date.UTC(year, month - 1, dayOfMonth)).getUTCMonth() === month - 1
-}
-
-/** For example `2026-12-01 08:00:00.000 UTC`. */
-export function timeText(at: number): string {
-  return `${new Date(at).toISOString().slice(0, 23).replace("T", " ")} UTC`
-}
-
-/** In UTC, for example `2026-12-01 08:00:00`. */
-export function secondText(at: number): string {
-  return timeText(at).slice(0, 19)
 }

@@ -10,6 +10,7 @@ import { type FailureForecast, worstOf } from "../../protocol/verdict.ts"
 import { type Failure, failuresOf, runningIn } from "./forecast/failures.ts"
 import { withPacing } from "./forecast/pacing.ts"
 import { type PathRisk, pathRisksOf } from "./forecast/path-risks.ts"
+import { type FailoverReason, failoverText } from "./forecast/reasons.ts"
 import { quorumOf } from "./forecast/votes.ts"
 import { type Safety, safetyOf } from "./service/grade.ts"
 import type { NodeState } from "./state.ts"
@@ -31,13 +32,15 @@ export interface ServiceOutlook {
   /** Failures that would stop the service until an operator intervenes. */
   readonly threats: readonly Threat[]
   /** Failures whose effect is not known. Left out if there are none. */
-  readonly doubts?: readonly Pick<Threat, "loss" | "reason">[]
+  readonly doubts?: readonly Pick<Threat, "loss" | "reason" | "cause">[]
 }
 
 export interface Threat {
   /** A node, `site NAME` or `the witness`. */
   readonly loss: string
   readonly reason: string
+  /** The reason as data. Agents before 0.4.0 do not send it. */
+  readonly cause?: FailoverReason | undefined
   /** The threat follows from the configuration, so there is nothing to repair. */
   readonly by_design: boolean
   /** Nodes that could take over if they were not in standby. Left out if there are none. */
@@ -56,28 +59,35 @@ export interface Outlook {
   readonly path_risks?: readonly PathRisk[] | undefined
 }
 
-export function outlookOf(node: NodeState, now: Instant): Outlook {
+export function forecastStatus(node: NodeState, now: Instant): Outlook {
   const { view } = node
   const path_risks = pathRisksOf(node)
   if (view === undefined) return { outlook: [], forecast: [], path_risks }
-  const scene = { node, view, now }
-  const running = runningIn(scene)
-  const failures = withPacing(scene, failuresOf(scene, running))
+  const snapshot = { node, view, now }
+  const running = runningIn(snapshot)
+  const failures = withPacing(snapshot, failuresOf(snapshot, running))
   const outlook = running.map(({ service, owner }): ServiceOutlook => {
     const name = nameOf(node, owner)
-    const fates = failures.flatMap(({ loss, fates }) => {
-      const fate = fates.get(service.name)
-      return loss === undefined || fate === undefined ? [] : [{ loss, ...fate }]
+    const impacts = failures.flatMap(({ loss, impacts }) => {
+      const impact = impacts.get(service.name)
+      return loss === undefined || impact === undefined ? [] : [{ loss, ...impact }]
     })
-    const withoutOwner = fates.find(({ loss }) => loss === name)
-    const threats = fates.flatMap(
-      ({ outcome, loss, reason = "", by_design = false, standby, loses_writes }) =>
-        outcome === "not-survived"
-          ? [{ loss, reason, by_design, ...(standby && { standby }), ...(loses_writes && { loses_writes }) }]
-          : [],
+    const withoutOwner = impacts.find(({ loss }) => loss === name)
+    const threats = impacts.flatMap(({ outcome, loss, reason, by_design = false, standby, loses_writes }) =>
+      outcome === "not-survived"
+        ? [
+            {
+              loss,
+              ...worded(reason),
+              by_design,
+              ...(standby && { standby }),
+              ...(loses_writes && { loses_writes }),
+            },
+          ]
+        : [],
     )
-    const doubts = fates.flatMap(({ outcome, loss, reason = "" }) =>
-      outcome === "unknown" ? [{ loss, reason }] : [],
+    const doubts = impacts.flatMap(({ outcome, loss, reason }) =>
+      outcome === "unknown" ? [{ loss, ...worded(reason) }] : [],
     )
     const rest = view.members.filter((id) => id !== owner)
     const [next_node] = withoutOwner?.nodes ?? []
@@ -88,7 +98,7 @@ export function outlookOf(node: NodeState, now: Instant): Outlook {
       next_site: next_node === undefined ? withoutOwner?.sites?.[0] : undefined,
       takeover_ms: withoutOwner?.within_ms,
       fencing: safetyOf(node, service).grade,
-      needs_witness: quorumOf(scene, rest).needsWitness,
+      needs_witness: quorumOf(snapshot, rest).needsWitness,
       threats,
       ...(doubts.length > 0 ? { doubts } : {}),
     }
@@ -96,13 +106,17 @@ export function outlookOf(node: NodeState, now: Instant): Outlook {
   return { outlook, forecast: failures.map(summed), path_risks }
 }
 
-function summed({ kind, name, fates }: Failure): FailureForecast {
-  const services = [...fates].map(([service, { outcome, within_ms, nodes, sites, reason, by_design }]) => ({
-    ...{ service, outcome, reason, by_design },
+function summed({ kind, name, impacts }: Failure): FailureForecast {
+  const services = [...impacts].map(([service, { outcome, within_ms, nodes, sites, reason, by_design }]) => ({
+    ...{ service, outcome, ...(reason && worded(reason)), by_design },
     ...(outcome === "survived" && { within_ms }),
     ...(outcome !== "not-survived" && { nodes, sites }),
   }))
   const outcome = worstOf(services)
   const longest = Math.max(0, ...services.map(({ within_ms = 0 }) => within_ms))
   return { kind, name, outcome, within_ms: outcome === "survived" ? longest : undefined, services }
+}
+
+function worded(cause: FailoverReason | undefined): Pick<Threat, "reason" | "cause"> {
+  return { reason: cause === undefined ? "" : failoverText(cause), cause }
 }

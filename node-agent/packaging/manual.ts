@@ -7,11 +7,11 @@ import { fileOf } from "../../protocol/configuration/keys.ts"
 import { type DescribedTable, describeTables } from "../../protocol/configuration/lookup.ts"
 import { profiles } from "../../protocol/configuration/profiles.ts"
 import type { Keys } from "../../protocol/configuration/schema.ts"
+import { defaultPaths } from "../../protocol/default-paths.ts"
 import { type Entry, entriesOf } from "../cli/command-line/description.ts"
 import { type Block, blocksOf } from "../cli/command-line/help.ts"
 import { firstExamples } from "../cli/command-line/overview.ts"
 import { type Group, loadCommands, loadGroups } from "../cli/commands.ts"
-import { defaultPaths } from "../cli/paths.ts"
 import { kinds } from "../resources/kinds.ts"
 
 /** Returns the pages by file name, for example `quorumbeat-agent.1`. */

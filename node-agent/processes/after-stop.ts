@@ -4,13 +4,13 @@
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import { zoned } from "../../protocol/configuration/address.ts"
-import { CommandFailure, exitStatus, print } from "../cli/command.ts"
 import { readAddressRecord } from "../host/files/address-record.ts"
 import { OldAddresses } from "../host/kernel/gate/old-addresses.ts"
 import { findTables } from "../host/kernel/gate/tables.ts"
 import { restoreMark, unmarkedHoldersOf } from "../host/kernel/interface.ts"
 import { attempt, loadNative, type Native } from "../host/kernel/native.ts"
 import { directoriesIn, recordGate } from "./gate-watcher.ts"
+import { CommandFailure, exitStatus, print } from "./output.ts"
 
 /** In ms. A gate that stays open for longer is taken to be renewed by another agent. */
 const closingTimeout = 30_000

@@ -4,7 +4,6 @@
  */
 import { existsSync } from "node:fs"
 import { serviceName } from "../../protocol/units.ts"
-import type { GateTest } from "../cli/doctor/machine.ts"
 import { Gate } from "../host/kernel/gate/gate.ts"
 import { attempt, loadNative, type Native } from "../host/kernel/native.ts"
 
@@ -51,3 +50,7 @@ function enterNewNetwork(native: Native): void {
   request.writeUInt16LE(iffUp, 16)
   native.declare("ioctl", "int", ["int", "size", "bytes"])(socket, siocSetFlags, request)
 }
+
+export type GateTest =
+  | { readonly kind: "passed"; readonly hasIpv6: boolean }
+  | { readonly kind: "failed" | "unknown"; readonly reason: string }

@@ -6,9 +6,8 @@ import { existsSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
+import { defaultPaths } from "../../protocol/default-paths.ts"
 import { reasonOf } from "../../protocol/result.ts"
-import { exitStatus, print } from "../cli/command.ts"
-import { defaultPaths } from "../cli/paths.ts"
 import { readAddressRecord } from "../host/files/address-record.ts"
 import { readDocument } from "../host/files/configuration-document.ts"
 import { readGateRecord, writeGateRecord } from "../host/files/gate-record.ts"
@@ -23,6 +22,7 @@ import {
 import { findTables, generationOf } from "../host/kernel/gate/tables.ts"
 import { attempt, loadNative, type Native } from "../host/kernel/native.ts"
 import { NetlinkSocket, netlinkNetfilter } from "../host/kernel/netlink.ts"
+import { exitStatus, print } from "./output.ts"
 
 interface Directories {
   readonly state: string

@@ -1,6 +1,7 @@
 /** The cluster at the end of a what-if, and why a service does not run then, from the nodes' own status. */
+
 import type { ClusterConfig, ServiceConfig } from "../../protocol/configuration/cluster.ts"
-import { isWitnessVoter } from "../../protocol/configuration/votes.ts"
+import { isWitnessVoter, winsTicket } from "../../protocol/configuration/votes.ts"
 import { type NodeStatus, statusOf } from "../core/status.ts"
 import { localTime } from "./machine.ts"
 import type { Simulator } from "./simulator.ts"
@@ -61,8 +62,8 @@ export function whyStopped(
       ),
       ...(isCutOff ? ["the witness"] : []),
     ]
-    const votes = sites.length + Number(isWitnessVoter(config, ticket))
-    if (2 * missing.length >= votes)
+    const voting = sites.filter((each) => !missing.includes(each))
+    if (!winsTicket(config, ticket, voting, !isCutOff))
       return `${site} has no majority for ticket ${ticket} without ${missing.join(" or ")}`
     const { readiness, reason } = entryIn(status)?.standby_site ?? {}
     return readiness === "not-ready"

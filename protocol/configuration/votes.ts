@@ -144,6 +144,16 @@ export function ticketMajority(config: Pick<ClusterConfig, "tickets" | "witness"
   return majority(witnessVotes(config, length) ? length + 1 : length)
 }
 
+/** Whether the votes of these sites of the ticket, with or without the witness's, are a majority. */
+export function winsTicket(
+  config: Pick<ClusterConfig, "tickets" | "witness">,
+  ticket: Ticket,
+  sites: readonly string[],
+  hasWitness: boolean,
+): boolean {
+  return sites.length + Number(hasWitness && isWitnessVoter(config, ticket)) >= ticketMajority(config, ticket)
+}
+
 /** The standing of `members` in a layout, for example one of another configuration. */
 export function standingIn(layout: VoteLayout, members: readonly NodeId[]): ViewStanding {
   return standingOf(sum(layout.voters.filter((voter) => members.includes(voter.node))), layout)

@@ -8,40 +8,35 @@
  * configuration.
  */
 
-import { never } from "../assert.ts"
-import { enabledFences } from "../configuration/checks/hazards.ts"
-import type {
-  ClusterConfig,
-  NodeConfig,
-  ServiceConfig,
-  SiteConfig,
-  Timings,
-} from "../configuration/cluster.ts"
+import type { ClusterConfig, NodeConfig, ServiceConfig, SiteConfig } from "../configuration/cluster.ts"
 import type { Kinds } from "../configuration/kind.ts"
-import { defaults, wanPatience } from "../configuration/profiles.ts"
+import { wanPatience } from "../configuration/profiles.ts"
 import { siteLayout, standingIn, ticketVoters } from "../configuration/votes.ts"
-import { outlasted, restMax, slowdownMax } from "../handover.ts"
 import { type Millis, millis, type NodeId, stretched } from "../units.ts"
-import { resetSurelyAfter } from "../watchdog.ts"
+import {
+  assumed,
+  leavingOf,
+  newView,
+  otherStarts,
+  progressInterval,
+  type Times,
+  timesOf,
+  writePause,
+} from "./durations.ts"
 import { figure } from "./figure.ts"
 import { serviceFaults } from "./service-faults.ts"
 import { othersOnTicket, siteLossLimit } from "./site-loss.ts"
 
-/** Assumptions about the network outside the ring, printed next to the bounds. */
-export const assumed = {
-  /** From sending a claim to its answer, without the arbitration window. */
-  witnessAnswer: millis(250),
-  /** The witness holds back claims that would change the holder, in case rival claims arrive (SPEC W10). */
-  arbitrationWindow: millis(50),
-  /** Between two sites, one way. */
-  wanDelay: millis(100),
-  /** From ordering a durable write to its end. */
-  write: millis(50),
-} as const
-
 export interface FaultBound {
   readonly fault: string
+  /** The fault without its circumstances, if `fault` has any. */
+  readonly loss?: string
+  /** If `stays` is set, this continues the word "stays". */
   readonly outcome: string
+  /** The service keeps its node. */
+  readonly stays?: true
+  /** The timing that bounds the stop that `outcome` announces. */
+  readonly stopsWithin?: { readonly key: string; readonly time: Millis }
   /** The maximum downtime; `undefined` if the service stays down until something is repaired. */
   readonly worst: Millis | undefined
   /** How the bound adds up; empty if there is nothing to add. */
@@ -54,6 +49,11 @@ export interface FaultBound {
   readonly isRestarted?: true
 }
 
+/** In the words of the proof sheet. */
+export function outcomeText({ outcome, stays, stopsWithin: limit }: FaultBound): string {
+  return `${stays ? "stays" : ""}${outcome}${limit ? ` within ${limit.key} ${figure(limit.time)}` : ""}`
+}
+
 /** The longest automatic failovers; `undefined` if there is none. */
 export interface TakeoverBounds {
   /** To another node of the site. */
@@ -62,15 +62,6 @@ export interface TakeoverBounds {
   readonly site: Millis | undefined
 }
 
-/**
- * Passes from the first join to the installed membership: joins, commit token, reports, and two until all
- * members have them.
- */
-const formingPasses = 6
-/**
- * Passes until an ordered message is delivered everywhere: one to pick it up, two until all members have it.
- */
-export const orderPasses = 3
 /** Heartbeats that must be missing before another site treats the holder as gone (SPEC M10). */
 const heartbeatsMissing = 3
 
@@ -80,15 +71,15 @@ export function faultBounds(
   service: ServiceConfig,
   kinds: Kinds,
 ): readonly FaultBound[] {
-  const scene = sceneOf(config, service)
-  return [...clusterFaults(scene), ...serviceFaults(service, scene.times.order, kinds)]
+  const setting = settingOf(config, service)
+  return [...clusterFaults(setting), ...serviceFaults(service, setting.times.order, kinds)]
 }
 
-function clusterFaults(scene: Scene): readonly FaultBound[] {
+function clusterFaults(setting: ServiceSetting): readonly FaultBound[] {
   return [
-    ...scene.sites.flatMap((site) => nodeFaults(scene, site)),
-    ...siteFaults(scene),
-    ...witnessFaults(scene),
+    ...setting.sites.flatMap((site) => nodeFaults(setting, site)),
+    ...siteFaults(setting),
+    ...witnessFaults(setting),
   ]
 }
 
@@ -97,18 +88,18 @@ export function lossBounds(
   config: ClusterConfig,
   service: ServiceConfig,
 ): { readonly nodes: readonly FaultBound[]; readonly site: FaultBound | undefined } {
-  const scene = sceneOf(config, service)
-  return { nodes: scene.sites.flatMap((site) => nodeFaults(scene, site)), site: siteFaults(scene)[0] }
+  const setting = settingOf(config, service)
+  return { nodes: setting.sites.flatMap((site) => nodeFaults(setting, site)), site: siteFaults(setting)[0] }
 }
 
-function sceneOf(config: ClusterConfig, service: ServiceConfig): Scene {
+function settingOf(config: ClusterConfig, service: ServiceConfig): ServiceSetting {
   const ticket = config.tickets.find(({ name }) => name === service.ticket)
   const sites = config.sites.filter(({ name }) => ticket?.sites.includes(name))
   return { config, service, sites, times: timesOf(config, service) }
 }
 
 export function takeoverBounds(config: ClusterConfig, service: ServiceConfig): TakeoverBounds {
-  const bounds = clusterFaults(sceneOf(config, service))
+  const bounds = clusterFaults(settingOf(config, service))
   const longest = (successor: FaultBound["successor"]): Millis | undefined => {
     const times = bounds.flatMap((bound) =>
       bound.successor === successor && bound.worst !== undefined ? [bound.worst] : [],
@@ -118,141 +109,18 @@ export function takeoverBounds(config: ClusterConfig, service: ServiceConfig): T
   return { node: longest("node"), site: longest("site") }
 }
 
-/** From the death of a node until the other members may act again. */
-export function viewBound(timings: Timings, needsWitness: boolean): number {
-  return newView(ringTimesOf(timings), needsWitness ? "needs-witness" : "majority-alone").total
-}
-
-/** Like `takeoverBounds` for a node, but for the membership and the fence devices of the moment. */
-export function nodeTakeoverBound(
-  config: ClusterConfig,
-  service: ServiceConfig,
-  state: { readonly needsWitness: boolean; readonly deadDevices: readonly string[] },
-): number | undefined {
-  const { order } = ringTimesOf(config.timings)
-  const proof = marginOf(config, service) ?? fenceOf(config, service, order, state.deadDevices)
-  if (proof === undefined) return undefined
-  return viewBound(config.timings, state.needsWitness) + proof + order + otherStarts(config, service)
-}
-
-/** A few starts fit into the budgets of the ring. Each further one is assumed to take this many ms. */
-const starts = { included: 8, each: 4 }
-
-/** Gated services fail over at the same instant, and one process starts them all. */
-function otherStarts({ services }: ClusterConfig, service: ServiceConfig): number {
-  if (service.proof.kind !== "gate") return 0
-  const together = services.filter(
-    ({ proof, nodes }) => proof.kind === "gate" && nodes.some((id) => service.nodes.includes(id)),
-  )
-  return Math.max(together.length - starts.included, 0) * starts.each
-}
-
-/** How long a primary takes no writes after it lost a replica that it waits for. */
-export function writePause(timings: Timings, patience = defaults.patience): number {
-  return patience + 2 * progressInterval + leavingOf(ringTimesOf(timings))
-}
-
-interface Scene {
+interface ServiceSetting {
   readonly config: ClusterConfig
   readonly service: ServiceConfig
   readonly sites: readonly SiteConfig[]
   readonly times: Times
 }
 
-/** The parts that bounds are made of. */
-interface Times {
-  /** From the death of a node until it is declared failed (as in T1). */
-  readonly detect: number
-  readonly form: number
-  /** From the death until activateAt. A survivor may have handled the token one pass later (SPEC L4). */
-  readonly debt: number
-  readonly order: number
-  /** How long the owner's lease file still lets the owner act when another node dies (SPEC Q6). */
-  readonly leaseLeft: number
-  /**
-   * From the end of its rights until a lost owner is guaranteed to have stopped; `undefined` if an operator
-   * has to confirm it.
-   */
-  readonly margin: number | undefined
-  /**
-   * Until fence devices have turned the owner off and the confirmation is ordered; `undefined` if a node has
-   * no device.
-   */
-  readonly fence: number | undefined
-  /** Until a membership that needs the witness has its vote and all members know it. */
-  readonly voice: number
-}
-
-type RingTimes = Omit<Times, "margin" | "fence">
-
-function timesOf(config: ClusterConfig, service: ServiceConfig): Times {
-  const times = ringTimesOf(config.timings)
-  return { ...times, margin: marginOf(config, service), fence: fenceOf(config, service, times.order, []) }
-}
-
-function ringTimesOf(t: Timings): RingTimes {
-  const order = orderPasses * t.pass
-  return {
-    detect: t.heartbeat + 2 * t.pass + t.misses * t.retransmit + t.lateness,
-    form: formingPasses * t.pass,
-    debt: t.pass + stretched(t.lease, t.rho),
-    order,
-    leaseLeft: t.lease - t.heartbeat - 2 * t.pass - slowdownMax * restMax,
-    // The first answer may bring a memo of another membership. The plan is then written with one more claim
-    // (SPEC VL5).
-    voice: 2 * assumed.witnessAnswer + assumed.arbitrationWindow + assumed.write + order,
-  }
-}
-
-function marginOf({ nodes, timings }: ClusterConfig, service: ServiceConfig): number | undefined {
-  switch (service.proof.kind) {
-    case "self-lease":
-      return outlasted(service.proof.margin, timings.rho)
-    case "watchdog":
-      return Math.max(
-        ...nodes.flatMap(({ id, watchdog }) =>
-          watchdog !== undefined && service.nodes.includes(id)
-            ? [resetSurelyAfter(watchdog.timeout, timings.rho)]
-            : [],
-        ),
-      )
-    // The kernel closes the gate when the lease ends.
-    case "gate":
-      return 0
-    case "operator":
-      return undefined
-    default:
-      return never(service.proof)
-  }
-}
-
-/**
- * Only the first level without a dead device, because a failure of that level would be a second fault. Each
- * agent runs `off`, then `status`.
- */
-function fenceOf(
-  config: ClusterConfig,
-  service: ServiceConfig,
-  order: number,
-  dead: readonly string[],
-): number | undefined {
-  const fences = enabledFences(config)
-  const times = service.nodes.map((id) => {
-    const devices = fences.filter((device) => device.nodes.some(({ node }) => node === id))
-    const broken = devices.filter(({ name }) => dead.includes(name)).map(({ level }) => level)
-    const first = Math.min(...devices.map(({ level }) => level).filter((level) => !broken.includes(level)))
-    return Math.max(
-      ...devices.filter(({ level }) => level === first).map(({ delay, timeout }) => delay + 2 * timeout),
-    )
-  })
-  return times.every(Number.isFinite) ? Math.max(...times) + order : undefined
-}
-
 const standings = ["majority-alone", "needs-witness", "minority"] as const
 
 /** The nodes of a site, grouped by the quorum that the site has without them. */
-function nodeFaults(scene: Scene, site: SiteConfig): readonly FaultBound[] {
-  const { config } = scene
+function nodeFaults(setting: ServiceSetting, site: SiteConfig): readonly FaultBound[] {
+  const { config } = setting
   const nodes = config.nodes.filter((node) => node.site === site.name)
   const layout = siteLayout(config, site.name)
   const without = nodes.map(({ id }) => {
@@ -264,15 +132,15 @@ function nodeFaults(scene: Scene, site: SiteConfig): readonly FaultBound[] {
     if (group.length === 0) return []
     const who = nameGroup(site, nodes, group)
     const successors = (dead: NodeId): boolean =>
-      scene.service.nodes.some((id) => id !== dead && nodes.some((node) => node.id === id))
-    const owners = group.filter(({ id }) => scene.service.nodes.includes(id))
+      setting.service.nodes.some((id) => id !== dead && nodes.some((node) => node.id === id))
+    const owners = group.filter(({ id }) => setting.service.nodes.includes(id))
     const here = owners.filter(({ id }) => successors(id))
     const away = owners.filter(({ id }) => !successors(id))
-    if (standing === "minority") return [siteStops(scene, site, `${who} dies`)]
+    if (standing === "minority") return [siteStops(setting, site, `${who} dies`)]
     return [
-      ...(here.length > 0 ? [ownerDies(scene, who, standing)] : []),
-      ...(away.length > 0 ? [noSuccessor(scene, site, who)] : []),
-      ...(nodes.length > 1 ? [bystanderDies(scene, who, standing)] : []),
+      ...(here.length > 0 ? [{ ...ownerDies(setting, who, standing), loss: `${who} dies` }] : []),
+      ...(away.length > 0 ? [{ ...noSuccessor(setting, site, who), loss: `${who} dies` }] : []),
+      ...(nodes.length > 1 ? [bystanderDies(setting, who, standing)] : []),
     ]
   })
 }
@@ -283,7 +151,7 @@ function nameGroup(site: SiteConfig, all: readonly NodeConfig[], group: readonly
     : group.map(({ name }) => name).join(" or ")
 }
 
-function ownerDies({ config, service, times }: Scene, who: string, standing: string): FaultBound {
+function ownerDies({ config, service, times }: ServiceSetting, who: string, standing: string): FaultBound {
   const fault = `${who} dies, running the service`
   const proof = times.margin ?? times.fence
   if (proof === undefined) return blocked(fault)
@@ -302,40 +170,23 @@ function ownerDies({ config, service, times }: Scene, who: string, standing: str
   }
 }
 
-/**
- * Until a new membership may act: the old leases of absent members have expired, the membership is installed,
- * and it has the witness's vote if it needs that.
- */
-function newView(times: RingTimes, standing: string): { readonly total: number; readonly figures: string } {
-  const { debt, detect, form, voice } = times
-  const formed = `detect ${figure(detect)} + form ${figure(form)}`
-  return standing === "needs-witness"
-    ? {
-        total: Math.max(debt, detect + form + voice),
-        figures: `max(lease' ${figure(debt)}, ${formed} + voice ${figure(voice)})`,
-      }
-    : {
-        total: Math.max(debt, detect + form),
-        figures: `max(lease' ${figure(debt)}, ${formed})`,
-      }
-}
-
-function bystanderDies({ times }: Scene, who: string, standing: string): FaultBound {
+function bystanderDies({ times }: ServiceSetting, who: string, standing: string): FaultBound {
   const { total, figures } = newView(times, standing)
   return {
     fault: `${who} dies, not running the service`,
-    outcome: "stays, and may pause",
+    stays: true,
+    outcome: ", and may pause",
     worst: millis(Math.max(0, total - times.leaseLeft)),
     figures: `${figures} - lease left ${figure(times.leaseLeft)}`,
   }
 }
 
-function noSuccessor(scene: Scene, site: SiteConfig, who: string): FaultBound {
-  const { config, service, times } = scene
+function noSuccessor(setting: ServiceSetting, site: SiteConfig, who: string): FaultBound {
+  const { config, service, times } = setting
   const fault = `${who} dies, running the service`
   // The site lets the ticket expire, once it has a membership without the node (SPEC RS21).
   if (siteLossLimit(config, service) === undefined && othersOnTicket(config, service).length === 0) {
-    const { worst, figures, ...lost } = siteLost(scene, fault)
+    const { worst, figures, ...lost } = siteLost(setting, fault)
     const { total } = newView(times, "needs-witness")
     return { ...lost, worst: worst && millis(total + worst), figures: `view ${figure(total)} + ${figures}` }
   }
@@ -358,46 +209,47 @@ function blocked(fault: string): FaultBound {
 }
 
 /** The site loses its quorum, with the same effect as the loss of the site. */
-function siteStops(scene: Scene, site: SiteConfig, fault: string): FaultBound {
-  if (scene.sites.length < 2)
+function siteStops(setting: ServiceSetting, site: SiteConfig, fault: string): FaultBound {
+  if (setting.sites.length < 2)
     return {
       fault,
       outcome: `stops until ${site.name} has quorum again`,
       worst: undefined,
       figures: "",
     }
-  return siteLost(scene, fault)
+  return siteLost(setting, fault)
 }
 
-function siteFaults(scene: Scene): readonly FaultBound[] {
-  const { sites, config, service } = scene
+function siteFaults(setting: ServiceSetting): readonly FaultBound[] {
+  const { sites, config, service } = setting
   const { mandateTtl, voiceTtl } = config.timings
   // The vote that was renewed last: that of the other site, or that of the witness, which was woken before
   // the witness failed.
-  const last = voiceTtl > mandateTtl ? `voice_ttl ${figure(voiceTtl)}` : `mandate_ttl ${figure(mandateTtl)}`
+  const stopsWithin =
+    voiceTtl > mandateTtl ? { key: "voice_ttl", time: voiceTtl } : { key: "mandate_ttl", time: mandateTtl }
   if (sites.length < 2) return []
   const witnessVotes = ticketVoters(config, service.ticket).some(({ kind }) => kind === "witness")
   const goesOn = sites.length > 2 || witnessVotes
-  const unless = (outcome: string, stays: string) =>
-    goesOn ? withoutOtherSite(scene, stays) : { outcome, worst: undefined, figures: "" }
+  const unless = (outcome: string, where: string) =>
+    goesOn
+      ? { stays: true as const, ...withoutOtherSite(setting, where) }
+      : { outcome, worst: undefined, figures: "" }
   return [
-    siteLost(scene, "the site that holds the ticket is lost"),
+    siteLost(setting, "the site that holds the ticket is lost"),
     {
       fault: "another site is lost",
-      ...unless("stops, because one of two sites is not a majority", "stays"),
+      ...unless("stops, because one of two sites is not a majority", ""),
     },
     {
       fault: sites.length > 2 ? "a site without the ticket is cut off from the others" : "the WAN is cut",
-      ...unless(
-        "stops everywhere, because no witness breaks the tie",
-        "stays at the site that holds the ticket",
-      ),
+      ...unless("stops everywhere, because no witness breaks the tie", " at the site that holds the ticket"),
     },
     ...(witnessVotes
       ? [
           {
             fault: "the WAN is cut and the witness cannot be reached",
-            outcome: `stops everywhere within ${last}`,
+            outcome: "stops everywhere",
+            stopsWithin,
             worst: undefined,
             figures: "",
           },
@@ -406,7 +258,7 @@ function siteFaults(scene: Scene): readonly FaultBound[] {
   ]
 }
 
-function siteLost({ config, sites, service, times }: Scene, fault: string): FaultBound {
+function siteLost({ config, sites, service, times }: ServiceSetting, fault: string): FaultBound {
   const t = config.timings
   const voters = ticketVoters(config, service.ticket)
   if (sites.length === 2 && voters.length === 2)
@@ -445,41 +297,34 @@ function siteLost({ config, sites, service, times }: Scene, fault: string): Faul
   }
 }
 
-/** Until the voters have stored a set with a leaving node, and the next set is ordered (SPEC RS24). */
-function leavingOf({ order }: RingTimes): number {
-  return Math.max(assumed.witnessAnswer, 2 * assumed.wanDelay + order) + 2 * (assumed.write + order)
-}
-
 /** The outcome when a primary loses the replicas of another site. */
 function withoutOtherSite(
-  { config, service, sites, times }: Scene,
-  stays: string,
+  { config, service, sites, times }: ServiceSetting,
+  where: string,
 ): Omit<FaultBound, "fault"> {
-  if (service.otherSites === undefined) return { outcome: stays, worst: millis(0), figures: "" }
+  if (service.otherSites === undefined) return { outcome: where, worst: millis(0), figures: "" }
   const { alone, synchronous = 1 } = service
   const patience = wanPatience(config.timings, service.patience)
   const nodes = config.nodes.filter(({ id }) => service.nodes.includes(id))
   const fewest = Math.min(...sites.map(({ name }) => nodes.filter(({ site }) => site !== name).length))
   if (alone === "wait" && fewest <= synchronous)
-    return { outcome: `${stays}, and takes no writes (alone = "wait")`, worst: undefined, figures: "" }
+    return { outcome: `${where}, and takes no writes (alone = "wait")`, worst: undefined, figures: "" }
   const set = leavingOf(times)
   return {
-    outcome: `${stays}, and writes pause`,
+    outcome: `${where}, and writes pause`,
     worst: millis(writePause(config.timings, patience)),
     figures: `patience ${figure(patience)} + progress ${figure(2 * progressInterval)} + set ${figure(set)}`,
   }
 }
 
-/** Interval in ms between a primary's reports. One detects a missing replica, and the next drops it. */
-const progressInterval = 250
-
-function witnessFaults({ config, sites }: Scene): readonly FaultBound[] {
+function witnessFaults({ config, sites }: ServiceSetting): readonly FaultBound[] {
   if (config.witness === undefined) return []
   const wan = sites.length > 1 ? " and the sites hear each other" : ""
   return [
     {
       fault: "the witness cannot be reached",
-      outcome: `stays, while each site has a majority alone${wan}`,
+      stays: true,
+      outcome: `, while each site has a majority alone${wan}`,
       worst: millis(0),
       figures: "",
     },

@@ -2,7 +2,7 @@
 import { leaseRenewal } from "../configuration/checks/timings.ts"
 import type { Timings } from "../configuration/cluster.ts"
 import { stretched } from "../units.ts"
-import { assumed } from "./failover.ts"
+import { assumed } from "./durations.ts"
 
 /** A claimant sees the last renewal with its own next post, and waits for TTL' from then on. */
 export function leaseWait(timings: Timings): number {

@@ -8,7 +8,7 @@ import type { ClusterConfig } from "../configuration/cluster.ts"
 import { metroTimings } from "../configuration/profiles.ts"
 import { isWitnessVoter } from "../configuration/votes.ts"
 import { restMax } from "../handover.ts"
-import { assumed, orderPasses } from "./failover.ts"
+import { assumed, orderPasses } from "./durations.ts"
 import { degradedUse, type WitnessUse } from "./workers-plan.ts"
 
 /** In ms. On a longer path, a silent site is noticed too late to wake the witness's vote early. */

@@ -67,6 +67,8 @@ const path = v.object({
 
 export const reportedOverviewSchema = v.object({
   verdict,
+  /** Its sentences name the node and its site. Those of 0.3.0 say "this site". */
+  isNamed: flag,
   maintenance: flag,
   ifWitnessLost: ifLost,
   sites: entries(site),

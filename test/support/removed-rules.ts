@@ -106,7 +106,7 @@ export const removedRules = {
   ],
   mandateEpochNotAbove: [
     patch(
-      "node-agent/core/ticket/ticket-lease.ts",
+      "node-agent/core/ticket/vote-requests.ts",
       'return isRenewal || request.epoch > highest ? undefined : "epoch-too-low"',
       "return undefined",
     ),

@@ -3,13 +3,13 @@
  * a witness that many clusters share, or one answer of a program an agent.
  */
 import { describe, expect, it } from "vitest"
-import { CommandFailure } from "../../node-agent/cli/command.ts"
 import { importKeepalived } from "../../node-agent/cli/import/keepalived/keepalived.ts"
 import { shown } from "../../node-agent/host/control/fence/agent.ts"
 import { LineReader } from "../../node-agent/host/control/line-reader.ts"
 import { parseTimesyncStatus } from "../../node-agent/host/control/time-sync.ts"
 import { readConfigText, sha256Hex } from "../../node-agent/host/files/toml-file.ts"
 import { asOneLine } from "../../node-agent/host/programs/one-line.ts"
+import { CommandFailure } from "../../node-agent/processes/output.ts"
 import { parseOcfMetadata } from "../../node-agent/resources/ocf/metadata.ts"
 import { oneLine } from "../../protocol/printable.ts"
 import { parsePost, parsePostReplies, parseReply, parseSummary } from "../../protocol/witness/summaries.ts"

@@ -104,15 +104,17 @@ function worstVerdict(all: readonly ShownVerdict[]): ShownVerdict {
   const nexts = all.map(({ next_failure }) => next_failure)
   const lines = new Set([
     worst.next_failure.text,
-    ...nexts.flatMap(({ text, details }) => [text, ...details]),
+    // One site's "survived" says nothing about the whole.
+    ...nexts.flatMap((each) =>
+      each.outcome === "survived" && outcome !== "survived" ? each.details : [each.text, ...each.details],
+    ),
   ])
   return {
     state: order.findLast((state) => all.some((each) => each.state === state)) ?? "unknown",
     problems: [...new Map(all.flatMap(({ problems }) => problems).map((each) => [each.text, each])).values()],
     next_failure: {
       ...{ outcome, text: worst.next_failure.text },
-      // One site's "survived" says nothing about the whole.
-      details: [...lines].slice(1).filter((text) => outcome === "survived" || !text.startsWith("survived")),
+      details: [...lines].slice(1),
     },
     standby_site: all.flatMap(({ standby_site }) => standby_site),
     nodes: all.flatMap(({ nodes }) => nodes),

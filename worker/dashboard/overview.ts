@@ -220,3 +220,8 @@ export interface LinkRow {
   readonly lossPercent: number | undefined
   readonly reason: string | undefined
 }
+
+export const conditionOfState: Readonly<Record<Verdict["kind"], Condition>> = {
+  ...{ healthy: "healthy", degraded: "degraded", "service-down": "down", "no-rights": "no-quorum" },
+  ...{ hangs: "no-contact", unknown: "unknown", silent: "no-contact" },
+}

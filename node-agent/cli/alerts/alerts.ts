@@ -5,7 +5,7 @@ import { printableJson, withOneLineTexts } from "../../../protocol/printable.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { type ApiCall, callWitness, type WitnessApi } from "../../host/witness/api.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
+import { CommandFailure, exitStatus, usageFailure } from "../../processes/output.ts"
 import {
   action,
   type Description,

@@ -5,7 +5,7 @@ import { err, ok, type Result } from "../../../protocol/result.ts"
 import { answers } from "../../host/witness/answers.ts"
 import { askWitness, callWitness, readWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { readAlertFile, rulesBytesMax } from "../../paging/page.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
+import { CommandFailure, exitStatus } from "../../processes/output.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { readInputLeniently } from "../input.ts"
 

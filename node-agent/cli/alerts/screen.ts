@@ -6,7 +6,7 @@ import {
   type IncidentAnswer,
   type SilenceAnswer,
 } from "../../host/witness/answers.ts"
-import { succeeded } from "../command.ts"
+import { succeeded } from "../../processes/output.ts"
 import type { Rehearsal } from "./dry-run.ts"
 
 type NotificationAnswer = Pick<

@@ -1,8 +1,8 @@
 /** Runs a command line: finds the action, and checks the words and options against its description. */
 import { parseArgs } from "node:util"
 import { nearest } from "../../../protocol/configuration/errors.ts"
+import { CommandFailure, exitStatus, print, printJson, usageFailure } from "../../processes/output.ts"
 import { requireAgentAccess } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print, printJson, usageFailure } from "../command.ts"
 import {
   action,
   actionsOf,

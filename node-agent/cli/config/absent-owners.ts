@@ -5,8 +5,8 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ServiceName } from "../../../protocol/units.ts"
 import type { UnprovedStop } from "../../host/control/messages.ts"
+import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
 import { fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
 
 /** Time in ms for the status to reflect the last command. */
 const timeout = 2_000

@@ -7,7 +7,7 @@ import type { ClusterConfig, NextStep } from "../../../protocol/configuration/cl
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
 import { documentOf, readDocument } from "../../host/files/configuration-document.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
+import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
 import { uninterrupted } from "../interruption.ts"
 import { nameBlocked } from "./absent-owners.ts"
 import { orderWithStops, readNote, removeNote, startNoted, writeNote } from "./older-agents.ts"

@@ -7,22 +7,23 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { linkThresholdsOf } from "../../../protocol/configuration/profiles.ts"
 import { hasScopes, nodesAffected } from "../../../protocol/configuration/scope.ts"
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
+import { clusterFactsIn } from "../../preview/cluster-model.ts"
+import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print, usageFailure, warn } from "../command.ts"
 import { noteChange, noteFields, noteWarnings } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
-import { defaultPaths } from "../paths.ts"
 import { refuseAbsentOwners } from "./absent-owners.ts"
 import { makeSteps } from "./apply-steps.ts"
 import { changeRiskLines, profileLines } from "./check/profile-lines.ts"
 import { readNote } from "./older-agents.ts"
 import { nameSitesBehind } from "./other-sites.ts"
-import { downNodes, outlookOf, unrunnable } from "./preview/next-failure.ts"
+import { failoverChanges, unrunnable } from "./preview/next-failure.ts"
 import { findingLines, type NodeFindings, preflight } from "./preview/preflight.ts"
 import { shorterTimingsLines } from "./preview/shorter-timings.ts"
 import { mayRunElsewhere, transferLines } from "./preview/transfers.ts"
@@ -32,7 +33,7 @@ import { withVersion } from "./text/cluster-text.ts"
 import { mergedText } from "./text/wanted-text.ts"
 import { withPartialAdvice } from "./this-node.ts"
 import { refuseUsedAddresses } from "./used-addresses.ts"
-import { warningsOf } from "./warnings.ts"
+import { newWarnings } from "./warnings.ts"
 import { refuseForeignKey } from "./witness-key.ts"
 import { refuseMinorities } from "./witness-steps.ts"
 
@@ -134,7 +135,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const isPossible = steps.length > 0 && steps.every((step) => step.change.refusals.length === 0)
   const next = isPossible ? read.value : active
   const findings = change.findings ?? (await preflight({ active, next, text }, runtimeDirectory))
-  const outlook = outlookOf(active, next, findings, isPossible ? downNodes(status) : [])
+  const outlook = failoverChanges(active, next, findings, isPossible ? clusterFactsIn(status) : {})
   const dead = unrunnable(next, findings)
   for (const line of outlook.losses) print(line)
   if (steps.length > 1) print(`the change takes ${steps.length} steps, each with its own version`)
@@ -279,8 +280,7 @@ async function showStep(
   print(`cluster ${from.name}: version ${from.version} -> ${to.version}`)
   for (const line of changeLines(from, to, change)) print(line)
   if (change.refusals.length > 0) throw new CommandFailure(exitStatus.failed, change.refusals.join("\n"))
-  const known = warningsOf(from)
-  for (const warning of warningsOf(to)) if (!known.includes(warning)) print(`warning: ${warning}`)
+  for (const line of newWarnings(from, to)) print(line)
   const stopping = stoppable(step, destroyed)
   for (const name of await wantedOf(runtimeDirectory, stopping)) print(planFor(name, step, dead, status))
   for (const name of change.reloadedServices)

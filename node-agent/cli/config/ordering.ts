@@ -5,8 +5,8 @@ import type { SiteId } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { documentOf } from "../../host/files/configuration-document.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
+import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
 import { afterOtherChange, askCore, fetchStatus, Refusal } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
 import type { Step } from "./steps.ts"
 
 export interface Order {

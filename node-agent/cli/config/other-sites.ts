@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NodeStatus } from "../../core/status.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
+import { CommandFailure, print } from "../../processes/output.ts"
 import { fetchStatus } from "../agent-client.ts"
-import { CommandFailure, print } from "../command.ts"
 
 /** Time in ms for a site to store a configuration, form a ring and send its next heartbeat. */
 const followTimeout = 10_000

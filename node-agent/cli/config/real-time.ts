@@ -3,11 +3,11 @@
  * startup; before a live change of the profile, every agent is asked.
  */
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import { isUnknownQuestion } from "../../verdict/older-agents.ts"
+import { obstaclesToFast } from "../../verdict/profile.ts"
 import { fetchStatus } from "../agent-client.ts"
 import type { Row } from "../doctor/doctor.ts"
 import { askNode } from "../questions.ts"
-import { isUnknownQuestion } from "../status/older-agents.ts"
-import { obstaclesToFast } from "../status/profile.ts"
 
 /** One sentence for each node whose agent did not get real-time scheduling, or did not answer. */
 export async function withoutRealTime(runtimeDirectory: string): Promise<readonly string[]> {

@@ -10,9 +10,10 @@ import {
   siteLossLimit,
   sitesWithNodes,
 } from "../../../protocol/proof-sheet/site-loss.ts"
+import { strandingsOf, strandingText } from "../../preview/survival.ts"
 import { kindOf } from "../../resources/kinds.ts"
-import { limitAdvice, roundTrip } from "../status/site-loss.ts"
-import { duration } from "../status/words.ts"
+import { limitAdvice, roundTrip } from "../../verdict/site-loss.ts"
+import { duration } from "../../verdict/words.ts"
 
 export function siteLossLines(config: ClusterConfig): readonly string[] {
   return config.services
@@ -23,7 +24,7 @@ export function siteLossLines(config: ClusterConfig): readonly string[] {
 function linesOf(config: ClusterConfig, service: ServiceConfig): readonly string[] {
   const sites = sitesWithNodes(config, service)
   const cost = service.otherSites !== undefined && sites.length > 1 ? [roundTrip] : []
-  const why = obstacleOf(config, service)
+  const why = whyNotSurvived(config, service)
   const time = gradeOf(config, service).takeover.site
   if (why !== undefined || time === undefined) return [`site loss not survived: ${why}`, ...cost]
   const vote = sites.length === 2 && isWitnessVoter(config, service.ticket) ? " using the witness's vote" : ""
@@ -33,15 +34,16 @@ function linesOf(config: ClusterConfig, service: ServiceConfig): readonly string
   ]
 }
 
-function obstacleOf(config: ClusterConfig, service: ServiceConfig): string | undefined {
+function whyNotSurvived(config: ClusterConfig, service: ServiceConfig): string | undefined {
   const limit = siteLossLimit(config, service)
   if (limit !== undefined) return limitTexts[limit]
   if (service.mode === "manual") return "an operator has to start it (manual mode)"
-  const others = othersOnTicket(config, service)
+  const stranding = strandingsOf(config).site.get(service.name)
+  if (stranding === undefined) return undefined
   const sites = config.tickets.find(({ name }) => name === service.ticket)?.sites ?? []
   const bare = sites.filter((site) => !sitesWithNodes(config, service).includes(site))
-  if (others.length === 0 || bare.length === 0) return undefined
-  return `${bare.join(" or ")} has no replica, and may take the ticket for ${others.join(", ")}`
+  if (bare.length === 0) return strandingText(stranding)
+  return `${bare.join(" or ")} has no replica, and may take the ticket for ${othersOnTicket(config, service).join(", ")}`
 }
 
 /** Warnings for cases in which `other_sites = "in-sync"` does not have its intended effect. */

@@ -5,8 +5,8 @@ import { hostname } from "node:os"
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { loadConfigFile } from "../../host/files/toml-file.ts"
+import { CommandFailure, exitStatus, usageFailure } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import { isDenied, needsRoot } from "../command-line/system-errors.ts"
 
 /** Adds advice to the errors of a file that has no nodes, and so is probably meant as a part. */

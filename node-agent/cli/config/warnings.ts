@@ -208,3 +208,8 @@ function saltWarnings(config: ClusterConfig): readonly string[] {
       'Add salt = "..." below version, with the output of `openssl rand -hex 16`',
   ]
 }
+
+export function newWarnings(from: ClusterConfig, to: ClusterConfig): readonly string[] {
+  const known = warningsOf(from)
+  return warningsOf(to).flatMap((warning) => (known.includes(warning) ? [] : `warning: ${warning}`))
+}

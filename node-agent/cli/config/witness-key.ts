@@ -3,8 +3,8 @@ import { changesWitnessKey, urlAt } from "../../../protocol/configuration/change
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { fetchWitnessKeys, type KeysOfWitness } from "../../host/witness/keys.ts"
+import { CommandFailure, exitStatus } from "../../processes/output.ts"
 import { fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
 import { trustAuthority } from "../witness/authority.ts"
 import type { Step } from "./steps.ts"
 

@@ -3,13 +3,14 @@
  * at no site, and each site changes its own votes. So each site with an even number of votes first gets one
  * more vote, in a version that one of its own nodes orders.
  */
+
 import { exchangesWitness } from "../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteLayout } from "../../../protocol/configuration/votes.ts"
 import type { SiteId } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
-import { downNodes } from "./preview/next-failure.ts"
+import { downNodes } from "../../preview/site-model.ts"
+import { CommandFailure, exitStatus } from "../../processes/output.ts"
 import { withoutWitness, withVotes } from "./text/cluster-text.ts"
 
 /**

@@ -12,7 +12,7 @@ import { answered, html, isOwnPage, secured } from "../../../worker/dashboard/re
 import type { View } from "../../../worker/dashboard/view.ts"
 import { type Connection, serveWith } from "../../host/http/fetch-handler.ts"
 import { createHttpServer } from "../../host/http/http-server.ts"
-import { CommandFailure, complain, exitStatus } from "../command.ts"
+import { CommandFailure, complain, exitStatus } from "../../processes/output.ts"
 import { type Operations, pageWithButton } from "./operations.ts"
 import type { Sessions } from "./sessions.ts"
 import { type LivePage, livePages, type PageName, type Views } from "./views.ts"

@@ -1,14 +1,14 @@
 /** `quorumbeat doctor`: finds problems that delay heartbeats, lose frames or endanger the next failover. */
 
 import { existsSync } from "node:fs"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
+import { CommandFailure, exitStatus, printJson, usageFailure } from "../../processes/output.ts"
 import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
 import { type Highlight, printColoured } from "../colour.ts"
-import { CommandFailure, exitStatus, printJson, usageFailure } from "../command.ts"
 import { command, unknownWord } from "../command-line/parse.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
-import { defaultPaths } from "../paths.ts"
 import { corosyncFile } from "../qnetd/corosync-file.ts"
 import { hopsTo, partsOf, routeWarnings } from "../qnetd/route.ts"
 import { askService, serviceOption, serviceSocketHere } from "../qnetd/status.ts"

@@ -21,6 +21,7 @@ import { networkInterfaces } from "node:os"
 import { join } from "node:path"
 import { promisify } from "node:util"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { type FirewallSearch, SavedFirewall } from "../../host/control/firewall/saved-firewall.ts"
@@ -29,9 +30,9 @@ import { type ClockHealth, readClockHealth } from "../../host/control/time-sync.
 import { http } from "../../host/http/node-http.ts"
 import { countReceivers } from "../../host/witness/receivers.ts"
 import { packagedWorkerd, tryWorkerd, type WorkerdTrial } from "../../host/witness/workerd.ts"
+import type { GateTest } from "../../processes/gate-test.ts"
+import type { CommandFailure } from "../../processes/output.ts"
 import { reversePathHere } from "../../resources/ip/check.ts"
-import type { CommandFailure } from "../command.ts"
-import { defaultPaths } from "../paths.ts"
 import type { VoteReport } from "../qnetd/verdict.ts"
 import { findWitness } from "../witness/client.ts"
 import { type ProbedPath, pathsOf, probe } from "./paths.ts"
@@ -42,10 +43,6 @@ export interface RingInterface {
   readonly address: string
   readonly port: number
 }
-
-export type GateTest =
-  | { readonly kind: "passed"; readonly hasIpv6: boolean }
-  | { readonly kind: "failed" | "unknown"; readonly reason: string }
 
 export interface Machine {
   /** The contents without the last line break. Undefined if there is no such file, or it cannot be read. */

@@ -2,7 +2,7 @@
 import type { NodeConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
 import type { Echo } from "../../core/step/effects.ts"
-import { CommandFailure } from "../command.ts"
+import { CommandFailure } from "../../processes/output.ts"
 import { pingOnce } from "../ping/series.ts"
 import type { Machine } from "./machine.ts"
 

@@ -7,13 +7,12 @@ import type { CloneStatus } from "../../core/service/clones.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { type FlightRecord, parseFlightRecord } from "../../host/flight/record.ts"
 import { lastTakeover, type Takeover } from "../../host/flight/takeover.ts"
+import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { doubtBetweenSites } from "../../verdict/links.ts"
+import { checkLines } from "../../verdict/services/checks.ts"
+import { idleAtHolder, standbyLines, standbysIn } from "../../verdict/whereabouts.ts"
+import { duration, timeText } from "../../verdict/words.ts"
 import { keepRecordAt } from "../agent-client.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
-import { doubtBetweenSites } from "../status/links.ts"
-import { checkLines } from "../status/services/checks.ts"
-import { idleAtHolder, standbyLines } from "../status/whereabouts.ts"
-import { duration } from "../status/words.ts"
-import { timeText } from "../time.ts"
 
 type Service = NodeStatus["services"][number]
 
@@ -51,7 +50,7 @@ export function currentLines(status: NodeStatus, service: Service): readonly str
   if (service.reason_code === "no-ticket" && owner === undefined)
     return [
       placeElsewhere(service),
-      ...standbyLines({ ...status, services: [service] }, doubtBetweenSites({ status })).map(
+      ...standbyLines(standbysIn({ ...status, services: [service] }, doubtBetweenSites({ status }))).map(
         (line) => `This site is ${line}.`,
       ),
     ]

@@ -8,8 +8,8 @@ import { type HistoryEntry, withStatesAt } from "../../host/control/history/hist
 import { wallNow } from "../../host/kernel/clock.ts"
 import { answers } from "../../host/witness/answers.ts"
 import { readWitness, type WitnessApi } from "../../host/witness/api.ts"
+import { CommandFailure, exitStatus } from "../../processes/output.ts"
 import { fetchHistory, fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
 import { askNode } from "../questions.ts"
 import { alignClocks } from "./clocks.ts"
 

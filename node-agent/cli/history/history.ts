@@ -1,9 +1,10 @@
 /** `quorumbeat history`: the history of the cluster as readable text. */
 
 import { oneLine } from "../../../protocol/printable.ts"
-import { exitStatus, print } from "../command.ts"
+import { exitStatus, print } from "../../processes/output.ts"
+import { timeText } from "../../verdict/words.ts"
 import { command } from "../command-line/parse.ts"
-import { readPastTime, timeText } from "../time.ts"
+import { readPastTime } from "../time.ts"
 import { gatherHistory } from "./gather.ts"
 import { mergeHistories } from "./merge.ts"
 import { findSources, sourceOptions } from "./sources.ts"

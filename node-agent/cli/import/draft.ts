@@ -2,7 +2,9 @@
  * What an importer makes of another product's files: a draft of `cluster.toml`, and a ledger that accounts
  * for every setting of the input. Importers run nothing, and put no password into either.
  */
-import { type CommandFailure, usageFailure } from "../command.ts"
+
+import type { CommandFailure } from "../../processes/output.ts"
+import { usageFailure } from "../../processes/output.ts"
 
 /** Keys and values as `cluster.toml` spells them. Keys whose value is `undefined` are left out. */
 export type Table = Readonly<Record<string, unknown>>

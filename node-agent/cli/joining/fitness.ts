@@ -5,8 +5,8 @@ import { ok } from "../../../protocol/result.ts"
 import { checkMachine } from "../../host/control/preflight/check.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import type { JoinPlan } from "../../host/joining/server.ts"
-import { print, succeeded } from "../command.ts"
-import { outlookOf } from "../config/preview/next-failure.ts"
+import { print, succeeded } from "../../processes/output.ts"
+import { failoverChanges } from "../config/preview/next-failure.ts"
 import { findingLines } from "../config/preview/preflight.ts"
 import { confirmed, hasTerminal } from "../operator/action.ts"
 import { type EnabledUnit, enabledUnits, mayDisable } from "../operator/enabled-units.ts"
@@ -41,7 +41,7 @@ export async function fitnessFor(plan: JoinPlan, name: string): Promise<Fitness 
   const found = (await checkMachine(next, node, checklist)).filter(({ dataId }) => dataId === undefined)
   const findings = [{ node, checklist, answer: ok(found) }]
   const down = plan.down.filter((each) => each !== name)
-  const { losses, changes } = outlookOf(active, next, findings, down)
+  const { losses, changes } = failoverChanges(active, next, findings, { down })
   const hasProblem = found.some(({ level, enabledUnit }) => level === "problem" && enabledUnit === undefined)
   const parts = [
     ...checklist.services,

@@ -5,7 +5,7 @@ import { samePrefix } from "../../host/kernel/interface.ts"
 import type { OwnAddress } from "../../host/kernel/machine-addresses.ts"
 import type { WitnessAccess } from "../../host/witness/api.ts"
 import { type Invitation, parseInvitation } from "../../host/witness/invitation.ts"
-import { print, usageFailure } from "../command.ts"
+import { print, usageFailure } from "../../processes/output.ts"
 
 /** Asks one question and returns the trimmed answer. */
 export type Ask = (question: string) => Promise<string>

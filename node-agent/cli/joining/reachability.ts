@@ -17,7 +17,7 @@ import {
 import type { Path, Welcome } from "../../host/joining/server.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
+import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
 import { wanText } from "../config/text/site-text.ts"
 
 /** In ms. */

@@ -3,11 +3,11 @@ import { spawnSync } from "node:child_process"
 import { hostname } from "node:os"
 import { resolve } from "node:path"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { print, warn } from "../command.ts"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
+import { print, warn } from "../../processes/output.ts"
 import { awaitQuorum } from "../config/ordering.ts"
 import { nodeOfHost } from "../config/this-node.ts"
 import { hasTerminal } from "../operator/action.ts"
-import { defaultPaths } from "../paths.ts"
 import { hasSystemd } from "../qnetd/services.ts"
 
 const unitPaths = {

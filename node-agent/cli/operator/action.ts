@@ -6,6 +6,7 @@ import { assert } from "../../../protocol/assert.ts"
 import { printable } from "../../../protocol/printable.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
 import {
   agentOption,
   commandAgent,
@@ -14,7 +15,6 @@ import {
   isFirstRelease,
   OlderAgent,
 } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import {
   action,
   type Description,

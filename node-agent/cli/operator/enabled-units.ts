@@ -1,12 +1,13 @@
 /** Only the cluster may start its units: disables them at boot, and awaits their release for maintenance. */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { ok, reasonOf } from "../../../protocol/result.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
+import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../processes/output.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { disableUnit } from "../../resources/systemd/systemctl.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print, usageFailure, warn } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { filterFindings, type NodeFindings } from "../config/preview/preflight.ts"
 import { onTerminal } from "../interruption.ts"

@@ -1,8 +1,8 @@
 /** Waits until a service that was just added runs, and says where. */
 import { setTimeout as sleep } from "node:timers/promises"
-import { CommandFailure, exitStatus, print } from "../command.ts"
+import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { whereaboutsIn } from "../../verdict/whereabouts.ts"
 import { freshStatus } from "../config/ordering.ts"
-import { whereaboutsIn } from "../status/whereabouts.ts"
 
 /** In ms. It covers the stop of a unit that was running on several nodes, and the start on one. */
 const timeout = 60_000

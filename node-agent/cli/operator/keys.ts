@@ -1,14 +1,14 @@
 /** `quorumbeat key`: replaces the ring key while agents run (SPEC KR). */
 
 import { setTimeout as sleep } from "node:timers/promises"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
 import type { RingKeyStatus } from "../../core/link/rotation-status.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
+import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
 import { agentOption, commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
 import { action } from "../command-line/description.ts"
 import { noteFields } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
-import { defaultPaths } from "../paths.ts"
 import { agentAction, coreAction } from "./action.ts"
 import { findNode } from "./commands.ts"
 import { rotateNodeKey } from "./node-key.ts"

@@ -2,11 +2,11 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
+import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { logAdvice } from "../../verdict/advice/advice.ts"
+import { judge } from "../../verdict/verdict.ts"
 import { fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
 import { freshStatus } from "../config/ordering.ts"
-import { logAdvice } from "../status/faults.ts"
-import { judge } from "../status/verdict.ts"
 
 type Service = NodeStatus["services"][number]
 

@@ -6,16 +6,16 @@
  * after an interruption is still there, and a repeated command continues with the same new key.
  */
 import { readFileSync, rmSync } from "node:fs"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { createNodeKey, readNodeKey } from "../../host/files/key.ts"
 import { fileWithKey, nodeKeyFiles } from "../../host/files/node-key-files.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { decodeText } from "../../host/files/text.ts"
+import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
 import { noteFields } from "../command-line/outcome.ts"
 import { withPublicKey } from "../config/text/cluster-text.ts"
-import { defaultPaths } from "../paths.ts"
 import { applyFile, refuseUnfinished } from "./services.ts"
 
 export async function rotateNodeKey(

@@ -2,6 +2,7 @@
  * `quorumbeat node remove`: moves a node's services away, stops its agent, and removes it from the
  * configuration (SPEC LC2.2). Each phase starts from the cluster's state, so the command can be repeated.
  */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { configChange } from "../../../protocol/configuration/change/change.ts"
 import { changeLines } from "../../../protocol/configuration/change/texts.ts"
@@ -10,20 +11,24 @@ import { departedDetail } from "../../core/recovery/install.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { notIdle } from "../../host/control/history/answers.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
+import { clusterFactsIn } from "../../preview/cluster-model.ts"
+import { evacuationObstacle } from "../../preview/moves.ts"
+import { modelOfStatus } from "../../preview/site-model.ts"
+import { exitStatus, print, usageFailure } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { guardRemoval } from "../../resources/systemd/guards.ts"
 import { agentOption, commandAgent, Refusal } from "../agent-client.ts"
-import { exitStatus, print, usageFailure } from "../command.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { noteConfiguration } from "../config/apply.ts"
 import { makeSteps } from "../config/apply-steps.ts"
 import { awaitQuorum, freshStatus } from "../config/ordering.ts"
 import { nameSitesBehind } from "../config/other-sites.ts"
-import { downNodes, outlookOf } from "../config/preview/next-failure.ts"
+import { failoverChanges } from "../config/preview/next-failure.ts"
 import type { Step } from "../config/steps.ts"
 import { findSelf } from "../config/this-node.ts"
+import { newWarnings } from "../config/warnings.ts"
 import { askNode } from "../questions.ts"
 import { confirmation, confirmed, hasTerminal } from "./action.ts"
 import { failure } from "./instances.ts"
@@ -79,10 +84,12 @@ async function remove(name: string, asked: Asked): Promise<number> {
   const { before, after, next } = removalPlan(file, node, findSelf(active, status.node.name), members)
   const isRunning = members.includes(node.id)
   refuseLastCopy(node, status)
-  if (isRunning) refuseStranding(active, node, status)
-  const { losses, changes } = outlookOf(active, next, [], downNodes(status))
+  const obstacle = isRunning ? evacuationObstacle(modelOfStatus(active, status), node) : undefined
+  if (obstacle !== undefined) throw failure(obstacle)
+  const { losses, changes } = failoverChanges(active, next, [], clusterFactsIn(status))
   for (const line of [...losses, ...changeLines(active, next, configChange(active, next, kinds)), ...changes])
     print(line)
+  for (const line of newWarnings(active, next)) print(line)
   const restarted = new Set(after.flatMap(({ change }) => change.replacedServices))
   if (restarted.size > 0) print(`the change stops ${[...restarted].join(", ")}`)
   const moving = isRunning ? servicesOn(status, node) : []
@@ -128,35 +135,6 @@ function refuseNow(config: ClusterConfig, node: NodeConfig, status: NodeStatus):
     throw failure(`the witness is ${witness.state}, and it has to register the change: see quorumbeat status`)
   if (!isMember(status, node) && peers.some(({ id, state }) => id === node.id && state !== "down"))
     throw failure(`${node.name} is running, but is not in the ring: stop its agent, and repeat the command`)
-}
-
-/** Standby would stop such a service, or leave it where it is. */
-export function refuseStranding(config: ClusterConfig, node: NodeConfig, status: NodeStatus): void {
-  const online = [status.node, ...status.peers].filter(
-    (each) => each.id !== node.id && !each.standby && isMember(status, each),
-  )
-  for (const { name, mode, maintenance, owner, unable, replicas } of status.services) {
-    if (owner !== node.name) continue
-    if (maintenance) throw failure(`${name} runs on ${node.name} and is in maintenance: end that first`)
-    if (mode === "manual")
-      throw failure(
-        `${name} runs on ${node.name} in manual mode: first run quorumbeat service move ${name} NODE`,
-      )
-    const allowed: readonly number[] = config.services.find((each) => each.name === name)?.nodes ?? []
-    const able = online.filter(
-      (each) => allowed.includes(each.id) && !unable.some((u) => u.node === each.name),
-    )
-    const isInSync = (other: { readonly name: string }) =>
-      replicas?.some((each) => each.node === other.name && each.in_sync) ?? true
-    if (able.length > 0 && !able.some(isInSync))
-      throw failure(
-        `${name} runs on ${node.name}, and no node that could take it is in sync: repeat the command when quorumbeat status shows one`,
-      )
-    if (able.length === 0)
-      throw failure(
-        `${name} runs on ${node.name}, and no other node of the site can take it: see quorumbeat explain ${name}, or stop it`,
-      )
-  }
 }
 
 /** A primary that runs hands its data over when it moves. */

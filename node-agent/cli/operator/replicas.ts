@@ -1,12 +1,12 @@
 /** `quorumbeat service restart` and `reinit`: work on the instances of a running service with replicas. */
 import { serviceName } from "../../../protocol/units.ts"
 import { pendingRestart, settingsRejected } from "../../core/step/replica.ts"
+import { exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { dataWords } from "../../verdict/services/copies.ts"
+import { secondText } from "../../verdict/words.ts"
 import { commandAgent, fetchConfiguration } from "../agent-client.ts"
-import { exitStatus, print, usageFailure } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
-import { dataWords } from "../copies.ts"
 import { aligned } from "../table.ts"
-import { secondText } from "../time.ts"
 import { confirmed } from "./action.ts"
 import { failure, type Instances, type Replica, replicaOn, type Service } from "./instances.ts"
 

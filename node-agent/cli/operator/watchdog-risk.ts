@@ -2,9 +2,9 @@
 
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { takeoverBounds } from "../../../protocol/proof-sheet/failover.ts"
-import { print } from "../command.ts"
+import { print } from "../../processes/output.ts"
+import { duration } from "../../verdict/words.ts"
 import { onTerminal } from "../interruption.ts"
-import { duration } from "../status/words.ts"
 import { confirmed } from "./action.ts"
 
 /** An explanation, and the risk in one sentence. */

@@ -1,7 +1,7 @@
 /** `quorumbeat key rotate-witness`: switches this cluster to the witness's next key (SPEC LC20). */
 
+import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { withWitnessKey } from "../config/text/cluster-text.ts"
 import { witnessKeysOf } from "../config/witness-key.ts"

@@ -44,7 +44,7 @@ export function figuresOf(samples: readonly Sample[], thresholds: LinkThresholds
   const back = answered.map(({ echo }) => ({ at: echo.sent, value: echo.received - echo.answered }))
   const judged = (lost: number, of: number, jitter: number | undefined): DirectionFigures => {
     const loss = lost / of
-    return { loss, jitter, verdict: verdictOf(loss, jitter, roundTrip.median, thresholds) }
+    return { loss, jitter, verdict: linkRating(loss, jitter, roundTrip.median, thresholds) }
   }
   return {
     there: judged(samples.length - arrived.length, samples.length, deviation(there)),
@@ -61,7 +61,7 @@ function hasArrived(id: number, answered: readonly { readonly id: number; readon
   })
 }
 
-function verdictOf(
+function linkRating(
   loss: number,
   jitter: number | undefined,
   roundTrip: number,

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import type { Echo } from "../../core/step/effects.ts"
+import { CommandFailure, exitStatus } from "../../processes/output.ts"
 import { askCore } from "../agent-client.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
 import type { Sample } from "./figures.ts"
 
 export interface Series {

@@ -1,10 +1,10 @@
 /** Finds this machine's Corosync cluster, its configuration file and its runtime values. */
 import { existsSync } from "node:fs"
 import { hostname, networkInterfaces } from "node:os"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
 import type { CorosyncConfiguration } from "../../qnetd/host/corosync-conf.ts"
 import { type Enrolment, readEnrolments } from "../../qnetd/host/enrolment.ts"
 import { flagsIn, valuesIn } from "../../qnetd/host/running-corosync.ts"
-import { defaultPaths } from "../paths.ts"
 
 /** Proxmox copies its file to every node, and from there to Corosync's own path. */
 const proxmoxFile = "/etc/pve/corosync.conf"

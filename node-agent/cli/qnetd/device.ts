@@ -1,5 +1,6 @@
 /** `quorumbeat qnetd device`: adds the quorum device to Corosync's configuration, updates or removes it. */
 import { err, type Result } from "../../../protocol/result.ts"
+import { exitStatus, print, warn } from "../../processes/output.ts"
 import {
   type CorosyncConfiguration,
   type DeviceSection,
@@ -12,7 +13,6 @@ import {
 import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { timeoutFindings } from "../../qnetd/host/device-settings.ts"
 import { readEnrolments } from "../../qnetd/host/enrolment.ts"
-import { exitStatus, print, warn } from "../command.ts"
 import { readInput } from "../input.ts"
 import { checkOnline, checkRunningOptions, editCorosync, readCorosync } from "./corosync-edit.ts"
 import { absentNodes, type CorosyncFile, corosyncFileOf, runningValues } from "./corosync-file.ts"

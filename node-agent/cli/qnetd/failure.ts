@@ -1,6 +1,6 @@
 /** Failures of the `quorumbeat qnetd` actions. */
 import type { Result } from "../../../protocol/result.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
+import { CommandFailure, exitStatus } from "../../processes/output.ts"
 
 export function failure(message: string): CommandFailure {
   return new CommandFailure(exitStatus.failed, message)

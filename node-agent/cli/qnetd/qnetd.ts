@@ -1,9 +1,9 @@
 /** `quorumbeat qnetd`: the witness as the quorum device of a Corosync cluster. */
 
+import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { ownPort, stockPort } from "../../qnetd/host/corosync-conf.ts"
 import { action, type Options } from "../command-line/description.ts"
 import { command } from "../command-line/parse.ts"
-import { defaultPaths } from "../paths.ts"
 import { authorityOption } from "../witness/authority.ts"
 import { operatorCredentialOption } from "../witness/client.ts"
 import { corosyncFile } from "./corosync-file.ts"

@@ -2,6 +2,7 @@
 import { witnessUrl } from "../../../protocol/configuration/values.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import type { WitnessApi } from "../../host/witness/api.ts"
+import { exitStatus, print, usageFailure } from "../../processes/output.ts"
 import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
 import {
   type Enrolment,
@@ -12,7 +13,6 @@ import {
   writeToken,
 } from "../../qnetd/host/enrolment.ts"
 import { isAhead, lookUp, registerCorosync } from "../../qnetd/host/registration.ts"
-import { exitStatus, print, usageFailure } from "../command.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { requireWritable } from "../command-line/system-errors.ts"
 import { readInput } from "../input.ts"

@@ -5,8 +5,8 @@ import type { NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { type Placements, placementsIn, type ServicePlacement } from "../../host/control/api/rehearsal.ts"
 import type { Question } from "../../host/control/history/answers.ts"
+import { CommandFailure, exitStatus } from "../../processes/output.ts"
 import { fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
 import { askNode } from "../questions.ts"
 
 export interface Switchover {

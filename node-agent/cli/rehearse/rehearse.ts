@@ -1,16 +1,19 @@
 /** `quorumbeat rehearse`: tests failover targets with real switchovers. */
+
 import { reasonOf } from "../../../protocol/result.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { lockRehearsal } from "../../host/control/api/rehearsal.ts"
 import type { NodeReport } from "../../host/control/history/answers.ts"
+import { type Survey, type Trip, tripsOf } from "../../preview/rehearsal.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { duration } from "../../verdict/words.ts"
 import { agentOption, fetchConfiguration, fetchStatus, OlderAgent } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { uninterrupted } from "../interruption.ts"
 import { askNode } from "../questions.ts"
-import { duration } from "../status/words.ts"
 import { freshStatus, type Switchover } from "./observer.ts"
-import { refusalsOf, type Survey, type Trip, tripsOf } from "./plan.ts"
+import { refusalsOf, whyNotHere } from "./refusals.ts"
 import { RoundTrip, type TripOptions } from "./round-trip.ts"
 
 /** The output of `--json`. */
@@ -84,7 +87,7 @@ function lock(runtimeDirectory: string): ReturnType<typeof lockRehearsal> {
   })
 }
 
-async function surveyOf(runtimeDirectory: string, isOnlyOneHere: boolean): Promise<Survey> {
+async function surveyOf(runtimeDirectory: string, isOnlyOneHere: boolean): Promise<Survey<StatusAnswer>> {
   const config = await fetchConfiguration(runtimeDirectory)
   const own = await fetchStatus(runtimeDirectory)
   const others: NodeReport[] = []
@@ -99,12 +102,14 @@ async function surveyOf(runtimeDirectory: string, isOnlyOneHere: boolean): Promi
   return { config, own: await freshStatus(runtimeDirectory), others, obstacles }
 }
 
-function planned(survey: Survey, name: string | undefined): Report {
+function planned(survey: Survey<StatusAnswer>, name: string | undefined): Report {
   const problems = [...refusalsOf(survey)]
   // In a cluster with problems, those explain best why a service is not running.
   const isKnown = survey.config.services.some((each) => each.name === name)
   const isRunning = survey.own.status.services.some((each) => each.name === name && each.state === "running")
-  const trips = problems.length > 0 && isKnown && !isRunning ? [] : tripsOf(survey, name)
+  if (name !== undefined && !isRunning && (problems.length === 0 || !isKnown))
+    throw usageFailure(whyNotHere(survey, name))
+  const trips = tripsOf(survey, name)
   if (problems.length === 0 && trips.every(({ skipped }) => skipped !== undefined))
     problems.push(`no other node or site can take ${name ?? "a service that runs at this site"}`)
   const outcome = problems.length > 0 ? "refused" : "planned"
@@ -113,7 +118,7 @@ function planned(survey: Survey, name: string | undefined): Report {
 
 /** Returns the exit status. */
 async function carryOut(
-  survey: Survey,
+  survey: Survey<StatusAnswer>,
   report: Report,
   say: (line: string) => void,
   options: Pick<TripOptions, "runtimeDirectory" | "hold" | "signal">,

@@ -2,23 +2,26 @@
  * Carries out one trip of a rehearsal with the operator's own moves. It never stops a service, and never
  * prefers the target (SPEC O6), so a command that is killed leaves the services running where they are.
  */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
 import type { CommandResult } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import type { ServicePlacement } from "../../host/control/api/rehearsal.ts"
-import { ticketObstacles } from "../../host/control/services/ticket-obstacles.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
+import type { Survey, Trip } from "../../preview/rehearsal.ts"
+import { ticketObstacles } from "../../preview/ticket-move.ts"
+import { CommandFailure } from "../../processes/output.ts"
+import { duration, shownReason } from "../../verdict/words.ts"
 import { askCore, fetchStatus, Refusal } from "../agent-client.ts"
-import { CommandFailure } from "../command.ts"
 import { findNode } from "../operator/commands.ts"
 import { operatorName } from "../operator/name.ts"
 import { checkTargetSite } from "../operator/target-site.ts"
-import { duration, shownReason } from "../status/words.ts"
 import { holdsTicket, type Observation, Observer, type Switchover } from "./observer.ts"
-import { faultsOf, type Survey, type Trip } from "./plan.ts"
+import { faultsOf } from "./refusals.ts"
 
 export interface TripOptions {
   readonly runtimeDirectory: string
@@ -38,7 +41,7 @@ const retryInterval = 1_000
 export class RoundTrip {
   readonly #trip: Trip
   readonly #options: TripOptions
-  readonly #survey: Survey
+  readonly #survey: Survey<StatusAnswer>
   readonly #services: readonly ServiceConfig[]
   readonly #observer: Observer
   readonly #away: { readonly site: string; readonly ticket: string } | undefined
@@ -56,7 +59,7 @@ export class RoundTrip {
   /** A service has failed at the other site, which may therefore pass the ticket on. */
   #hasFailedThere = false
 
-  constructor(survey: Survey, trip: Trip, options: TripOptions) {
+  constructor(survey: Survey<StatusAnswer>, trip: Trip, options: TripOptions) {
     const names = [trip.service, ...trip.moves_along]
     this.#trip = trip
     this.#options = options
@@ -307,7 +310,9 @@ export class RoundTrip {
     if (holder === this.#trip.to && (there.length === 0 || there.some(isLeaving))) return false
     // Whether a third site keeps the ticket is decided once its own heartbeats say that it holds it.
     if (holder !== this.#trip.to && holder_heard !== true) return false
-    const config = { ...this.#survey.config, services: this.#services }
+    const { services: all } = this.#survey.config
+    const services = all.filter((each) => each.ticket !== this.#away?.ticket || this.#services.includes(each))
+    const config = { ...this.#survey.config, services }
     if (ticketObstacles(status, config, this.#away.ticket).length > 0) return false
     // Without this, a service could start on the first of its nodes, and would have to move once more.
     for (const service of this.#services) {

@@ -2,7 +2,7 @@
 
 import { oneLine } from "../../../protocol/printable.ts"
 import { absenceText, causeText } from "../../../worker/dashboard/timeline/words.ts"
-import { secondText } from "../time.ts"
+import { secondText } from "../../verdict/words.ts"
 import type { Related } from "./related.ts"
 
 /** An incident as the witness's API returns it. */

@@ -2,8 +2,8 @@
 import { type EventKind, endsOf, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { lastsMs } from "../../../protocol/events/entry.ts"
 import type { NodeStatus } from "../../core/status.ts"
-import { secondText } from "../time.ts"
-import type { Problem } from "./verdict.ts"
+import type { Problem } from "../../verdict/verdict.ts"
+import { secondText } from "../../verdict/words.ts"
 
 type Event = NodeStatus["events"][number]
 

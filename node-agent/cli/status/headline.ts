@@ -1,25 +1,21 @@
 /** The first lines of `quorumbeat status`: the verdict, what is wrong, and the next failure. */
+
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
-import { siteLossLines } from "./site-loss.ts"
-import { judge, type Problem, type Verdict } from "./verdict.ts"
-import { elsewhereLines } from "./whereabouts.ts"
-import { labelled } from "./words.ts"
+import { joinedProblems } from "../../verdict/findings.ts"
+import { siteLossLines } from "../../verdict/site-loss.ts"
+import { judge, type Problem, type Verdict } from "../../verdict/verdict.ts"
+import { elsewhereLines } from "../../verdict/whereabouts.ts"
+import { labelled } from "../../verdict/words.ts"
 
 export function headline(answer: StatusAnswer, detail: "summary" | "all" = "summary"): readonly string[] {
-  const { cluster, node, sites, peers } = answer.status
+  const { cluster, node, sites } = answer.status
   const verdict = judge(answer)
   const next = verdict.next_failure
   const standby = node.standby ? ", standby" : ""
   const site = ` of site ${node.site}`
   const place =
     detail === "all" ? ` (${node.id})${site}, incarnation ${node.incarnation}` : sites.length > 1 ? site : ""
-  const faults =
-    detail === "all"
-      ? verdict.faults
-      : merged(
-          verdict.faults,
-          peers.map(({ name }) => name),
-        )
+  const faults = detail === "all" ? verdict.faults : joinedProblems(verdict.faults)
   return [
     `${cluster}  node ${node.name}${place}${standby}`,
     verdict.state === "service-down" ? "degraded: a service is down" : verdict.state,
@@ -31,31 +27,6 @@ export function headline(answer: StatusAnswer, detail: "summary" | "all" = "summ
     ...labelled("site loss", siteLossLines(answer.status, verdict).flatMap(withFix)),
     "",
   ]
-}
-
-/** From this number of nodes on, their faults share a line. */
-const mergedMin = 3
-
-const names = /[\w-]+(?:\.[\w-]+)*/g
-
-/** Joins faults that differ only in the node that they name, so a large cluster in trouble fits a screen. */
-export function merged(faults: readonly Problem[], nodes: readonly string[]): readonly Problem[] {
-  const parts = faults.map((fault) => {
-    const node = fault.text.match(names)?.find((word) => nodes.includes(word))
-    const naming = (name: string, text: string): string =>
-      text.replace(names, (word) => (word === node ? name : word))
-    const general = { text: naming("NODE", fault.text), fix: fault.fix && naming("NODE", fault.fix) }
-    return { fault, node, naming, general }
-  })
-  const groups = Map.groupBy(parts, ({ fault, node, general }) =>
-    node === undefined ? fault : JSON.stringify(general),
-  )
-  return [...groups.values()].flatMap((same) => {
-    const [first] = same
-    if (first === undefined || same.length < mergedMin) return same.map(({ fault }) => fault)
-    const all = `{${same.map(({ node }) => node).join(", ")}}`
-    return [{ text: first.naming(all, first.fault.text), fix: first.general.fix }]
-  })
 }
 
 export function withFix({ text, fix }: Problem): readonly string[] {

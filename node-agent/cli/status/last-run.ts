@@ -1,8 +1,7 @@
 /** The lines of `quorumbeat status --all` that say when a service last ran on its successor. */
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import type { SuccessorRun } from "../../host/control/history/last-runs.ts"
-import { secondText } from "../time.ts"
-import { labelled } from "./words.ts"
+import { labelled, secondText } from "../../verdict/words.ts"
 
 /** The least tested service comes first. */
 export function lastRunLines({ successor_runs = [] }: StatusAnswer): readonly string[] {

@@ -1,8 +1,8 @@
 /** Nodes, links, tickets and the witness in the default status. Only what stands out is named in detail. */
 import type { NodeHealth, NodeStatus } from "../../core/status.ts"
-import type { Problem } from "./verdict.ts"
-import { lostTickets } from "./whereabouts.ts"
-import { compareNames, listOf } from "./words.ts"
+import type { Problem } from "../../verdict/verdict.ts"
+import { lostTickets } from "../../verdict/whereabouts.ts"
+import { compareNames, listOf } from "../../verdict/words.ts"
 
 /** More healthy nodes than this are counted instead of named. */
 const namesMax = 8

@@ -6,15 +6,15 @@ import { addressWords } from "../../../worker/dashboard/words.ts"
 import type { ServiceOutlook } from "../../core/outlook.ts"
 import type { NodeHealth, NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
-import { dataWords, undetectedWords } from "../copies.ts"
+import { dataWords, undetectedWords } from "../../verdict/services/copies.ts"
+import { deferredWords, duration, labelled, shownReason } from "../../verdict/words.ts"
 import { table } from "../table.ts"
 import { eventLines, warningsIn } from "./events.ts"
+import { forecastTable } from "./forecast-table.ts"
 import { headline, withFix } from "./headline.ts"
 import { hostLines } from "./host.ts"
 import { lastRunLines } from "./last-run.ts"
-import { forecastTable } from "./next-failure.ts"
 import { resourcesOf } from "./resources.ts"
-import { deferredWords, duration, labelled, shownReason } from "./words.ts"
 
 /** `config` is undefined if the agent did not send it. `now` is the wall-clock time in ms. */
 export function formatDetails(answer: StatusAnswer, config: ClusterConfig | undefined, now: number): string {

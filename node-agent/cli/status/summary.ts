@@ -2,9 +2,12 @@
  * The default text of `quorumbeat status`: the verdict, one row for each service, and one line each for the
  * nodes and the witness. Anything else appears only while it is wrong or unknown. `screen.ts` has `--all`.
  */
+
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import { explainsOutage, judge, type Verdict } from "../../verdict/verdict.ts"
+import { deferredWords, labelled, listOf, shownReason } from "../../verdict/words.ts"
 import type { Highlight } from "../colour.ts"
 import { table } from "../table.ts"
 import { warningsIn } from "./events.ts"
@@ -12,8 +15,6 @@ import { headline, withFix } from "./headline.ts"
 import { linkDoubts, nodeLines, ticketLines, witnessLines } from "./members.ts"
 import { firstAddresses, resourcesOf } from "./resources.ts"
 import { failureWords, replicasTable } from "./screen.ts"
-import { judge, type Verdict } from "./verdict.ts"
-import { deferredWords, labelled, listOf, shownReason } from "./words.ts"
 
 /** `config` is undefined if the agent did not send it. `now` is the wall-clock time in ms. */
 export function formatSummary(answer: StatusAnswer, config: ClusterConfig | undefined, now: number): string {
@@ -85,9 +86,7 @@ function isElsewhere({ state, active_site, reason_code }: Service): boolean {
 function remarksOn(service: Service, { sites, services }: NodeStatus, verdict: Verdict): readonly string[] {
   const { name, ticket, mode, preferred, active_site: site, safety } = service
   const reason = isElsewhere(service) ? undefined : shownReason(service)
-  const isAbove = verdict.not_running.some(
-    ({ text }) => text.startsWith(`service ${name} `) && text.endsWith(`: ${reason}`),
-  )
+  const isAbove = explainsOutage(verdict, name)
   const isUnknown =
     service.reason_code === "no-ticket" &&
     verdict.services.some((each) => each.name === name && each.runs === "unknown")

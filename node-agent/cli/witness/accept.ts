@@ -1,7 +1,8 @@
 /** `quorumbeat witness accept`: trusts a witness that was restored or set up again (SPEC W6, W23). */
+
 import { restored } from "../../core/quorum/witness-trouble.ts"
-import { warn } from "../command.ts"
-import { downNodes } from "../config/preview/next-failure.ts"
+import { downNodes } from "../../preview/site-model.ts"
+import { warn } from "../../processes/output.ts"
 import { confirmation, confirmed, coreAction, hasTerminal } from "../operator/action.ts"
 
 export const accept = coreAction({

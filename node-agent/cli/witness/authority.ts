@@ -2,13 +2,13 @@
 
 import { existsSync, mkdirSync } from "node:fs"
 import { dirname } from "node:path"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { readAuthorities } from "../../host/files/authorities.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
-import { print, usageFailure } from "../command.ts"
+import { print, usageFailure } from "../../processes/output.ts"
 import type { Options } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { hasText } from "../input.ts"
-import { defaultPaths } from "../paths.ts"
 
 export const authorityOption = {
   "witness-ca": {

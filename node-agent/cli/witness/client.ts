@@ -4,15 +4,16 @@
  */
 
 import { existsSync } from "node:fs"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { shellWord } from "../../../protocol/printable.ts"
 import type { WitnessAccess, WitnessApi } from "../../host/witness/api.ts"
 import { fetchReach } from "../../host/witness/invitation.ts"
 import { packagedWorkerd } from "../../host/witness/workerd.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
+import { CommandFailure, exitStatus, usageFailure } from "../../processes/output.ts"
 import type { Options, Values } from "../command-line/description.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { readSecretInput } from "../input.ts"
-import { configOption, defaultPaths } from "../paths.ts"
+import { configOption } from "../paths.ts"
 import { corosyncClusterHere } from "../qnetd/corosync-file.ts"
 import { authorityOption, trustAuthority } from "./authority.ts"
 import { requireSupportedMachine } from "./own.ts"

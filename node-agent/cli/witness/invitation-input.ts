@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs"
 import type { Result } from "../../../protocol/result.ts"
 import { readSecret } from "../../host/files/key.ts"
 import { type Invitation, parseInvitation } from "../../host/witness/invitation.ts"
-import { usageFailure } from "../command.ts"
+import { usageFailure } from "../../processes/output.ts"
 import { onTerminal } from "../interruption.ts"
 
 export const invitationNote = `INVITATION is the word that \`quorumbeat witness invite\` prints, a file that contains it, or - for standard input. The last

@@ -1,12 +1,13 @@
 /** The actions of `quorumbeat witness` with which its operator issues, lists and revokes invitations. */
+
 import { answers } from "../../host/witness/answers.ts"
 import { callWitness, readWitness } from "../../host/witness/api.ts"
 import { credentialId, requestInvitation } from "../../host/witness/invitation.ts"
-import { exitStatus, succeeded } from "../command.ts"
+import { exitStatus, succeeded } from "../../processes/output.ts"
+import { timeText } from "../../verdict/words.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { aligned } from "../table.ts"
-import { timeText } from "../time.ts"
 import { accessOptions, findOperator } from "./client.ts"
 import { invitationNote, readInvitation } from "./invitation-input.ts"
 import { withPublicUrl } from "./own.ts"

@@ -1,6 +1,7 @@
 /** Lets commands find the witness that `quorumbeat witness serve` runs on this machine. */
 import { readFileSync } from "node:fs"
 import * as v from "valibot"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { readSecretLine } from "../../host/files/key.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
@@ -8,8 +9,7 @@ import type { WitnessAccess } from "../../host/witness/api.ts"
 import { parsePublicUrl } from "../../host/witness/own/address.ts"
 import { filesIn } from "../../host/witness/own/directory.ts"
 import { tryWorkerd } from "../../host/witness/workerd.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
-import { defaultPaths } from "../paths.ts"
+import { CommandFailure, exitStatus, usageFailure } from "../../processes/output.ts"
 import type { SavedWitness } from "./saved.ts"
 
 const addressSchema = v.object({

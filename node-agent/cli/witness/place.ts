@@ -2,7 +2,7 @@
 import { oneLine } from "../../../protocol/printable.ts"
 import { locations } from "../../../protocol/witness/place.ts"
 import { placeNote, type RequestedPlace } from "../../host/witness/registration.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
+import { CommandFailure, exitStatus } from "../../processes/output.ts"
 import type { Options } from "../command-line/description.ts"
 
 export const locationOption = {

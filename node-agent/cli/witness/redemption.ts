@@ -5,7 +5,7 @@ import { dirname } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { credentialId, type Invitation, redeemInvitation } from "../../host/witness/invitation.ts"
-import { CommandFailure, exitStatus, succeeded, warn } from "../command.ts"
+import { CommandFailure, exitStatus, succeeded, warn } from "../../processes/output.ts"
 import { readSecretInput } from "../input.ts"
 import { isSameUrl, nonceFile, readAllSaved } from "./saved.ts"
 

@@ -4,6 +4,7 @@
  */
 import { existsSync } from "node:fs"
 import { hostname } from "node:os"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { instant } from "../../../protocol/units.ts"
 import { type NodeKey, readNodeKey } from "../../host/files/key.ts"
@@ -27,9 +28,8 @@ import {
 } from "../../host/witness/own/certificate.ts"
 import { createSecrets, filesIn } from "../../host/witness/own/directory.ts"
 import { findWorkerd } from "../../host/witness/workerd.ts"
-import { CommandFailure, exitStatus, print, usageFailure, warn } from "../command.ts"
+import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../processes/output.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
-import { defaultPaths } from "../paths.ts"
 import { requireSupportedMachine, storeAddress } from "./own.ts"
 import { readCredentialDigest, readReceiverKeys } from "./secrets.ts"
 

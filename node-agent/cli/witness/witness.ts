@@ -8,8 +8,8 @@ import {
   moveCluster,
   registerCluster,
 } from "../../host/witness/registration.ts"
+import { CommandFailure, exitStatus, print, succeeded } from "../../processes/output.ts"
 import { putRules, readRulesFile, withFileName } from "../alerts/rules-file.ts"
-import { CommandFailure, exitStatus, print, succeeded } from "../command.ts"
 import { action, type Options, type Show, type Values } from "../command-line/description.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"

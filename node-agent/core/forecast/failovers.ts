@@ -1,23 +1,27 @@
 /** How the nodes that are left would handle each service, provided that they have quorum. */
-import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import { nodeTakeoverBound, writePause } from "../../../protocol/proof-sheet/failover.ts"
+
+import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { nodeTakeoverBound, writePause } from "../../../protocol/proof-sheet/durations.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import { othersOnTicket } from "../../../protocol/proof-sheet/site-loss.ts"
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import { fencingDelay } from "../service/coordinator/fencing.ts"
-import { forecastWithout } from "../service/coordinator/forecast.ts"
-import { type ExcludedNode, type Reason, reasonText } from "../service/coordinator/reasons.ts"
+import type { ExcludedNode, Reason } from "../service/coordinator/reasons.ts"
 import { prerequisitesOf } from "../service/coordinator/sequence.ts"
 import { configInForce, oldMarginOf, safetyOf } from "../service/grade.ts"
+import { hypothesisOf } from "../service/plan/hypothesis.ts"
+import { planOf, reasonWithout } from "../service/plan/plan.ts"
 import { failoverHindrance } from "../service/replicas/notes.ts"
+import { nameOf } from "../step/step.ts"
 import { newestSet } from "../ticket/in-sync-sites.ts"
-import type { Scene, Trouble } from "./scene.ts"
+import type { SiteSnapshot, Trouble } from "./impact.ts"
+import { type FailoverReason, reported } from "./reasons.ts"
 
 export interface Failover {
   readonly to?: NodeId
   readonly within?: number | undefined
   /** Why it is not known whether that node could run it. */
-  readonly doubt?: string | undefined
+  readonly doubt?: FailoverReason | undefined
   /** Why it would not start without an operator. */
   readonly trouble?: Trouble | undefined
   /** No node is left for it, and the site would give its ticket up. */
@@ -34,30 +38,35 @@ export interface Loss {
 /** The services are stopping anyway for these reasons, so the loss of their node changes nothing. */
 const planned: readonly Reason["code"][] = ["stopped-by-operator", "ticket-moving", "configuration-changing"]
 
-export function failoversAfter(scene: Scene, loss: Loss): Failovers {
-  const { node, view, now } = scene
+export function failoversAfter(snapshot: SiteSnapshot, loss: Loss): Failovers {
+  const { node, view, now } = snapshot
   const failovers = new Map<ServiceName, Failover>()
-  for (const [service, outcome] of forecastWithout(node, view, loss.lost, now)) {
+  const gone = loss.lost.map((id) => nameOf(node, id))
+  const { outcomes } = planOf(hypothesisOf(node, view, now), [{ kind: "lose", nodes: loss.lost }])
+  for (const [name, outcome] of outcomes) {
+    const service = node.config.services.find((each) => each.name === name)
+    if (service === undefined) continue
     if (outcome.kind === "starts")
       failovers.set(service.name, {
         to: outcome.node,
-        doubt: outcome.doubt,
-        ...delayOf(scene, service, loss, failovers),
-        ...hindranceOf(scene, service, loss),
+        doubt: reported(outcome.doubt),
+        ...delayOf(snapshot, service, loss, failovers),
+        ...hindranceOf(snapshot, service, loss),
       })
     else if (!planned.includes(outcome.reason.code))
       failovers.set(service.name, {
-        trouble: troubleOf(outcome.reason, failovers),
-        leavesSite: outcome.reason.code === "no-successor" && takesTicketAlong(scene, service),
+        trouble: troubleOf(reasonWithout(outcome.reason, gone), failovers),
+        leavesSite: "excluded" in outcome.reason && takesTicketAlong(node.config, service),
       })
   }
   return failovers
 }
 
-function hindranceOf({ node, view }: Scene, service: ServiceConfig, { lost }: Loss): Failover {
+function hindranceOf({ node, view }: SiteSnapshot, service: ServiceConfig, { lost }: Loss): Failover {
   const inSync = (service.replicas === true && newestSet(node, service)?.nodes) || []
   const successors = inSync.filter((id) => view.members.includes(id) && !lost.includes(id))
-  const { outcome, reason, losesWrites } = failoverHindrance(node, service, inSync[0], successors) ?? {}
+  const { outcome, reason: text, losesWrites } = failoverHindrance(node, service, inSync[0], successors) ?? {}
+  const reason = reported(text)
   if (reason === undefined) return {}
   return outcome === "unknown"
     ? { doubt: reason }
@@ -65,7 +74,12 @@ function hindranceOf({ node, view }: Scene, service: ServiceConfig, { lost }: Lo
 }
 
 /** A service waits for its own fencing, and for that of the prerequisites that fail over with it. */
-function delayOf({ node, now }: Scene, service: ServiceConfig, loss: Loss, earlier: Failovers): Failover {
+function delayOf(
+  { node, now }: SiteSnapshot,
+  service: ServiceConfig,
+  loss: Loss,
+  earlier: Failovers,
+): Failover {
   const { config, deadDevices } = node
   const takeover = nodeTakeoverBound(configInForce(node), service, {
     ...loss,
@@ -76,12 +90,12 @@ function delayOf({ node, now }: Scene, service: ServiceConfig, loss: Loss, earli
   if (grade === "operator-only" || takeover === undefined || oldMargin === undefined) {
     // Otherwise fence devices should do it, and do not answer.
     const by_design = gradeOf(config, service).word === "operator-only"
-    return { trouble: { reason: "an operator has to confirm that it is off", by_design } }
+    return { trouble: { reason: { code: "confirm-off" }, by_design } }
   }
   let longest = takeover + oldMargin + (grade === "fence-device" ? fencingDelay(node, now) : 0)
   // The replicas report their positions first, and the new primary settles its in-sync set (SPEC RS7).
   if (service.replicas === true) longest += writePause(config.timings, service.patience)
-  let inherited: string | undefined
+  let inherited: FailoverReason | undefined
   for (const name of prerequisitesOf(service)) {
     const { to, trouble, doubt, within = 0 } = earlier.get(name) ?? {}
     inherited ??= doubt
@@ -96,20 +110,20 @@ function troubleOf(reason: Reason, earlier: Failovers): Trouble {
   // A prerequisite that is not in the forecast is a clone or a service that is down already.
   const isMissingByDesign = (name: ServiceName) =>
     earlier.has(name) && earlier.get(name)?.trouble?.by_design !== false
-  const text = reasonText(reason)
-  if (reason.code === "starts-after") return { reason: text, by_design: isMissingByDesign(reason.service) }
-  if (reason.code !== "no-successor") return { reason: text, by_design: reason.code === "manual" }
+  const why = { code: "placement", reason } as const
+  if (reason.code === "starts-after") return { reason: why, by_design: isMissingByDesign(reason.service) }
+  if (reason.code !== "no-successor") return { reason: why, by_design: reason.code === "manual" }
   const isByDesign = (each: ExcludedNode) =>
     each.code === "anti-affinity" || (each.code === "colocation" && isMissingByDesign(each.service))
   const standby = reason.excluded.flatMap((each) => (each.code === "standby" ? [each.node] : []))
   return {
-    reason: text,
+    reason: why,
     by_design: reason.excluded.every(isByDesign),
     ...(standby.length > 0 ? { standby } : {}),
   }
 }
 
 /** Whether the ticket goes to another site when no node here has all writes (SPEC RS21). */
-function takesTicketAlong({ node }: Scene, service: ServiceConfig): boolean {
-  return service.otherSites !== undefined && othersOnTicket(node.config, service).length === 0
+export function takesTicketAlong(config: ClusterConfig, service: ServiceConfig): boolean {
+  return service.otherSites !== undefined && othersOnTicket(config, service).length === 0
 }

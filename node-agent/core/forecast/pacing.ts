@@ -3,7 +3,7 @@ import { virtualIpsOf } from "../../../protocol/configuration/checks/reserved-ad
 import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
 import type { Failure } from "./failures.ts"
-import { delayed, type Scene } from "./scene.ts"
+import { delayed, type SiteSnapshot } from "./impact.ts"
 
 /** Each address needs a probe and an announcement. */
 const framesPerAddress = 2
@@ -12,7 +12,7 @@ const timerSlack = 2
 
 /** The services that a failure interrupts may all start on one node, and share the queue of an interface. */
 export function withPacing(
-  { node: { config, kinds } }: Scene,
+  { node: { config, kinds } }: SiteSnapshot,
   failures: readonly Failure[],
 ): readonly Failure[] {
   const ips = new Map(config.services.map((service) => [service.name, virtualIpsOf(service, kinds)]))
@@ -20,8 +20,8 @@ export function withPacing(
   if (paced.length === 0) return failures
   return failures.map((failure) => {
     const starting = (service: ServiceName) =>
-      failure.fates.get(service)?.within_ms ? (ips.get(service) ?? []) : []
-    const queued = [...failure.fates.keys()].flatMap(starting)
+      failure.impacts.get(service)?.within_ms ? (ips.get(service) ?? []) : []
+    const queued = [...failure.impacts.keys()].flatMap(starting)
     const waitOf = (ip: VirtualIp) => {
       const pause = Math.max(
         0,
@@ -29,11 +29,11 @@ export function withPacing(
       )
       return pause * framesPerAddress * beside(ip, queued).length
     }
-    const fates = [...failure.fates].map(([service, fate]) => {
+    const impacts = [...failure.impacts].map(([service, impact]) => {
       const byDevice = new Map(starting(service).map((ip) => [ip.device, ip]))
-      return [service, delayed(fate, Math.max(0, ...[...byDevice.values()].map(waitOf)))] as const
+      return [service, delayed(impact, Math.max(0, ...[...byDevice.values()].map(waitOf)))] as const
     })
-    return { ...failure, fates: new Map(fates) }
+    return { ...failure, impacts: new Map(impacts) }
   })
 }
 

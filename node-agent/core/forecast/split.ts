@@ -4,99 +4,104 @@ import { addressBytes } from "../../../protocol/configuration/address.ts"
 import { virtualIpsOf } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import { wanPatience } from "../../../protocol/configuration/profiles.ts"
-import { viewBound, writePause } from "../../../protocol/proof-sheet/failover.ts"
+import { viewBound, writePause } from "../../../protocol/proof-sheet/durations.ts"
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import { awaitedIn } from "../replicated/in-sync.ts"
 import { configInForce } from "../service/grade.ts"
 import { nameOf } from "../step/step.ts"
 import { isHeard, newestSet, siteOf } from "../ticket/in-sync-sites.ts"
 import { type Failovers, failoversAfter } from "./failovers.ts"
-import { otherSites, takenOver } from "./other-sites.ts"
 import {
   delayed,
   doubted,
   either,
-  type Fate,
+  type Impact,
   type Running,
-  type Scene,
+  type SiteSnapshot,
   stops,
   type Trouble,
-} from "./scene.ts"
+} from "./impact.ts"
+import { otherSites, takenOver } from "./other-sites.ts"
 import { quorumOf, quorumWait, ticketAmong } from "./votes.ts"
 
-export type Fates = ReadonlyMap<ServiceName, Fate>
+export type Impacts = ReadonlyMap<ServiceName, Impact>
 
 /** The members in `rest` continue, and the others are gone or have no quorum. */
-export function continuing(scene: Scene, running: readonly Running[], rest: readonly NodeId[]): Fates {
-  const { node, view, now } = scene
-  const { trouble, doubt, needsWitness } = quorumOf(scene, rest)
+export function continuing(
+  snapshot: SiteSnapshot,
+  running: readonly Running[],
+  rest: readonly NodeId[],
+): Impacts {
+  const { node, view, now } = snapshot
+  const { trouble, doubt, needsWitness } = quorumOf(snapshot, rest)
   const lost = view.members.filter((id) => !rest.includes(id))
   // The old leases of an earlier membership may still be running (SPEC L7).
   const settling = Math.max(0, view.activateAt - now)
   const forming = rest.length === 0 ? 0 : viewBound(configInForce(node).timings, needsWitness) + settling
-  const wait = needsWitness ? quorumWait(scene, rest) : 0
+  const wait = needsWitness ? quorumWait(snapshot, rest) : 0
   const isMoving = trouble === undefined && running.some(({ owner }) => lost.includes(owner))
-  const failovers: Failovers = isMoving ? failoversAfter(scene, { lost, needsWitness }) : new Map()
+  const failovers: Failovers = isMoving ? failoversAfter(snapshot, { lost, needsWitness }) : new Map()
 
-  const fateHere = (each: Running): Fate | undefined => {
+  const impactHere = (each: Running): Impact | undefined => {
     const { service, owner } = each
-    if (rest.includes(owner)) return delayed(staying(scene, each, lost), forming)
+    if (rest.includes(owner)) return delayed(staying(snapshot, each, lost), forming)
     const failover = failovers.get(service.name)
     if (failover === undefined) return undefined
     const nodes = failover.to === undefined ? undefined : [nameOf(node, failover.to)]
     if (failover.trouble === undefined) {
-      const fate: Fate = { outcome: "survived", within_ms: failover.within, nodes }
-      return withoutWrites(scene, each, lost) ?? doubted(delayed(fate, settling), failover.doubt)
+      const impact: Impact = { outcome: "survived", within_ms: failover.within, nodes }
+      return withoutWrites(snapshot, each, lost) ?? doubted(delayed(impact, settling), failover.doubt)
     }
     // A site with quorum first finds that it has no node for the service, and then lets the ticket expire.
-    const away = failover.leavesSite === true ? takenOver(scene, service) : undefined
+    const away = failover.leavesSite === true ? takenOver(snapshot, service) : undefined
     if (away !== undefined && away.outcome !== "not-survived") return delayed(away, forming)
     return { ...stops(failover.trouble), nodes }
   }
 
-  const fateOf = (each: Running): Fate | undefined => {
-    if (trouble !== undefined) return delayed(withoutRights(scene, each, trouble), forming)
-    const ticket = ticketAmong(scene, each.service, rest, failovers)
-    if (ticket.isCutOff) return delayed(withoutRights(scene, each, ticket.trouble), forming)
+  const impactOf = (each: Running): Impact | undefined => {
+    if (trouble !== undefined) return delayed(withoutRights(snapshot, each, trouble), forming)
+    const ticket = ticketAmong(snapshot, each.service, rest, failovers)
+    if (ticket.isCutOff) return delayed(withoutRights(snapshot, each, ticket.trouble), forming)
     if (ticket.trouble !== undefined) return stops(ticket.trouble)
-    const fate = fateHere(each)
-    return fate && doubted(afterWait(scene, each, fate, wait), doubt ?? ticket.doubt)
+    const impact = impactHere(each)
+    return impact && doubted(afterWait(snapshot, each, impact, wait), doubt ?? ticket.doubt)
   }
 
-  return fatesOf(running, fateOf)
+  return impactsOf(running, impactOf)
 }
 
-/** Leaves out services without a fate, which are stopping anyway. */
-export function fatesOf(running: readonly Running[], fateOf: (each: Running) => Fate | undefined): Fates {
+/** Leaves out services without an impact, which are stopping anyway. */
+export function impactsOf(
+  running: readonly Running[],
+  impactOf: (each: Running) => Impact | undefined,
+): Impacts {
   return new Map(
     running.flatMap((each) => {
-      const fate = fateOf(each)
-      return fate === undefined ? [] : [[each.service.name, fate]]
+      const impact = impactOf(each)
+      return impact === undefined ? [] : [[each.service.name, impact]]
     }),
   )
 }
 
 /** The site has no quorum during the wait, so it may lose the ticket as well. */
-function afterWait(scene: Scene, { service }: Running, fate: Fate, wait: number): Fate {
-  const reason = "the witness's vote for an earlier membership may have to expire first"
-  if (wait === 0 || otherSites(scene.node, service).length === 0) return delayed(fate, wait, reason)
-  return delayed(either(fate, takenOver(scene, service), reason), wait, reason)
+function afterWait(snapshot: SiteSnapshot, { service }: Running, impact: Impact, wait: number): Impact {
+  const reason = { code: "earlier-membership" } as const
+  if (wait === 0 || otherSites(snapshot.node, service).length === 0) return delayed(impact, wait, reason)
+  return delayed(either(impact, takenOver(snapshot, service), reason), wait, reason)
 }
 
 /** A site without quorum or votes loses its ticket to another one. */
-export function withoutRights(scene: Scene, { service }: Running, trouble: Trouble): Fate {
-  if (otherSites(scene.node, service).length === 0) return stops(trouble)
-  const away = takenOver(scene, service)
-  if (away.outcome !== "not-survived") return away
-  // The other site may have the same trouble, which is then named once.
-  const there = away.reason?.replaceAll(`, ${trouble.reason}`, " too")
-  const reason = there === trouble.reason ? there : `${trouble.reason}, and ${there}`
+export function withoutRights(snapshot: SiteSnapshot, { service }: Running, trouble: Trouble): Impact {
+  if (otherSites(snapshot.node, service).length === 0) return stops(trouble)
+  const away = takenOver(snapshot, service)
+  if (away.outcome !== "not-survived" || away.reason === undefined) return away
+  const reason = { code: "at-both-sites", here: trouble.reason, there: away.reason } as const
   return stops({ reason, by_design: trouble.by_design && away.by_design === true })
 }
 
 /** The service stays on its owner. A primary stops waiting for lost replicas after a while (SPEC RS10). */
-export function staying(scene: Scene, each: Running, lost: readonly NodeId[]): Fate {
-  const { node } = scene
+export function staying(snapshot: SiteSnapshot, each: Running, lost: readonly NodeId[]): Impact {
+  const { node } = snapshot
   const { service, owner } = each
   const { timings } = node.config
   const awaited = service.replicas === true ? awaitedIn(newestSet(node, service)) : []
@@ -104,14 +109,16 @@ export function staying(scene: Scene, each: Running, lost: readonly NodeId[]): F
   const isFar = sites.some((site) => site !== siteOf(node, owner))
   const patience = isFar ? wanPatience(timings, service.patience) : service.patience
   const within_ms = sites.length > 0 ? Math.ceil(writePause(timings, patience)) : 0
-  return withoutWrites(scene, each, lost) ?? { outcome: "survived", within_ms, nodes: [nameOf(node, owner)] }
+  return (
+    withoutWrites(snapshot, each, lost) ?? { outcome: "survived", within_ms, nodes: [nameOf(node, owner)] }
+  )
 }
 
 function withoutWrites(
-  { node, view }: Scene,
+  { node, view }: SiteSnapshot,
   { service }: Running,
   lost: readonly NodeId[],
-): Fate | undefined {
+): Impact | undefined {
   if (service.alone !== "wait") return undefined
   const { synchronous = 1 } = service
   const isLocal = (id: NodeId) => id === node.self.id || node.peers.get(id)?.sameSite === true
@@ -119,22 +126,27 @@ function withoutWrites(
   const heard = [...node.sites.values()].flatMap(({ site, members }) => (isHeard(node, site) ? members : []))
   const left = configured.filter((id) => view.members.includes(id) || heard.includes(id))
   if (left.length > synchronous) return undefined
-  const reason = 'too few replicas are left, so it takes no writes (alone = "wait")'
+  const reason = { code: "too-few-replicas" } as const
   return stops({ reason, by_design: configured.length <= synchronous })
 }
 
 /** `member` is cut off from the others. `without` is the result if it loses power instead. */
-export function cutOff(scene: Scene, running: readonly Running[], member: NodeId, without: Fates): Fates {
-  const rest = scene.view.members.filter((id) => id !== member)
-  if (quorumOf(scene, [member]).trouble !== undefined) return without
-  const alone = continuing(scene, running, [member])
-  const isRivalled = quorumOf(scene, rest).trouble === undefined
+export function cutOff(
+  snapshot: SiteSnapshot,
+  running: readonly Running[],
+  member: NodeId,
+  without: Impacts,
+): Impacts {
+  const rest = snapshot.view.members.filter((id) => id !== member)
+  if (quorumOf(snapshot, [member]).trouble !== undefined) return without
+  const alone = continuing(snapshot, running, [member])
+  const isRivalled = quorumOf(snapshot, rest).trouble === undefined
   // The witness prefers an owner only if both claims arrive together, so either side may get its vote.
-  const doubt = "either side may get the witness's vote, and only one of them could run it"
-  return fatesOf(running, (each) => {
+  const doubt = { code: "either-side" } as const
+  return impactsOf(running, (each) => {
     const [here, there] = [alone.get(each.service.name), without.get(each.service.name)]
-    const fate = here && there && isRivalled ? either(here, there, doubt) : here
-    return fate?.outcome === "survived" ? withCable(scene, each, member, fate) : fate
+    const impact = here && there && isRivalled ? either(here, there, doubt) : here
+    return impact?.outcome === "survived" ? withCable(snapshot, each, member, impact) : impact
   })
 }
 
@@ -142,15 +154,14 @@ export function cutOff(scene: Scene, running: readonly Running[], member: NodeId
  * A node whose only link is in the network of a virtual IP loses both with one cable. If it can still get
  * quorum, it keeps the service from the others. This node's route to the witness stands for all.
  */
-function withCable(scene: Scene, { service }: Running, member: NodeId, fate: Fate): Fate {
-  const { node } = scene
-  if (quorumOf(scene, [member]).needsWitness && node.witness.isApart !== true) return fate
+function withCable(snapshot: SiteSnapshot, { service }: Running, member: NodeId, impact: Impact): Impact {
+  const { node } = snapshot
+  if (quorumOf(snapshot, [member]).needsWitness && node.witness.isApart !== true) return impact
   const { links = [], spares = [] } = node.config.nodes.find(({ id }) => id === member) ?? {}
   const [link] = links
-  if (link === undefined || links.length + spares.length > 1) return fate
-  if (!virtualIpsOf(service, node.kinds).some((ip) => isInNetwork(link.host, ip))) return fate
-  const reason =
-    "if its cable is pulled, that node may keep quorum while the virtual IP is unreachable; add a second ring link"
+  if (link === undefined || links.length + spares.length > 1) return impact
+  if (!virtualIpsOf(service, node.kinds).some((ip) => isInNetwork(link.host, ip))) return impact
+  const reason = { code: "single-cable" } as const
   return stops({ reason, by_design: true })
 }
 

@@ -1,7 +1,8 @@
 /** Whether this site would keep its quorum and its tickets after a failure, by the votes as they are now. */
+
 import { voteRenewal } from "../../../protocol/configuration/checks/timings.ts"
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import { isWitnessVoter, ticketMajority } from "../../../protocol/configuration/votes.ts"
+import { winsTicket } from "../../../protocol/configuration/votes.ts"
 import { leaseWait } from "../../../protocol/proof-sheet/waits.ts"
 import { elapsed, type NodeId, type SiteId } from "../../../protocol/units.ts"
 import { quorumLease, restTtl, ticketLease } from "../../../protocol/witness/lease.ts"
@@ -18,31 +19,32 @@ import { witnessDoubt, witnessTrouble } from "../quorum/witness-trouble.ts"
 import { nameOf } from "../step/step.ts"
 import { isHeard } from "../ticket/in-sync-sites.ts"
 import type { Failovers } from "./failovers.ts"
+import type { SiteSnapshot, Trouble } from "./impact.ts"
 import { otherSites } from "./other-sites.ts"
-import type { Scene, Trouble } from "./scene.ts"
+import { type FailoverReason, reported } from "./reasons.ts"
 
 /** The right is kept if there is neither trouble nor doubt. */
-export interface Prospect {
+export interface Retention {
   readonly trouble?: Trouble | undefined
-  readonly doubt?: string | undefined
+  readonly doubt?: FailoverReason | undefined
 }
 
-export interface QuorumProspect extends Prospect {
+export interface QuorumRetention extends Retention {
   readonly needsWitness: boolean
 }
 
 /** Whether `rest` would have quorum without the other members. */
-export function quorumOf({ node, view }: Scene, rest: readonly NodeId[]): QuorumProspect {
+export function quorumOf({ node, view }: SiteSnapshot, rest: readonly NodeId[]): QuorumRetention {
   const layouts = layoutsOf(node, view)
   const configured = node.config.nodes
     .filter(({ id, site }) => site === node.self.site && (rest.includes(id) || !view.members.includes(id)))
     .map(({ id }) => id)
-  const none = (reason: string, by_design: boolean) => ({
+  const none = (reason: FailoverReason, by_design: boolean) => ({
     needsWitness: false,
     trouble: { reason, by_design },
   })
-  if (configured.length === 0) return none("the site has no other node", true)
-  if (rest.length === 0) return none("no other node of the site is up", false)
+  if (configured.length === 0) return none({ code: "no-other-node" }, true)
+  if (rest.length === 0) return none({ code: "no-node-up" }, false)
   const voters = votersAmong(layouts, rest, view.recordLost)
   const kind = voters.length === 0 ? "minority" : siteStanding(layouts, voters).kind
   if (kind === "majority-alone") return { needsWitness: false }
@@ -53,15 +55,19 @@ export function quorumOf({ node, view }: Scene, rest: readonly NodeId[]): Quorum
       : provider.node.site === node.self.site && !rest.includes(provider.node.id)
   if (kind === "needs-witness") return { needsWitness: true, ...witnessFor({ node }, rest, outage) }
   if (siteStanding(layouts, rest).kind === "minority")
-    return none("the other nodes have no quorum", siteStanding(layouts, configured).kind === "minority")
+    return none({ code: "no-quorum" }, siteStanding(layouts, configured).kind === "minority")
   const forgetful = rest.filter((id) => !voters.includes(id)).map((id) => nameOf(node, id))
-  return none(`the vote of ${forgetful.join(" and ")} does not count yet, after a loss of state`, false)
+  return none({ code: "state-lost", names: forgetful }, false)
 }
 
-function witnessFor({ node }: Pick<Scene, "node">, members: readonly NodeId[], outage: Outage): Prospect {
-  const reason = witnessTrouble(node, members, outage)
+function witnessFor(
+  { node }: Pick<SiteSnapshot, "node">,
+  members: readonly NodeId[],
+  outage: Outage,
+): Retention {
+  const reason = reported(witnessTrouble(node, members, outage))
   return reason === undefined
-    ? { doubt: witnessDoubt(node, members, outage) }
+    ? { doubt: reported(witnessDoubt(node, members, outage)) }
     : { trouble: { reason, by_design: false } }
 }
 
@@ -69,13 +75,13 @@ function witnessFor({ node }: Pick<Scene, "node">, members: readonly NodeId[], o
 const releasedWithin = 3_000
 
 /** How long `rest` may have to wait until the witness gives it the quorum lease (SPEC W6, W11). */
-export function quorumWait(scene: Scene, rest: readonly NodeId[]): number {
-  const { node, now } = scene
+export function quorumWait(snapshot: SiteSnapshot, rest: readonly NodeId[]): number {
+  const { node, now } = snapshot
   const accepted = Math.max(0, (node.witness.believeFrom ?? now) - now)
-  return accepted + (mayBeHeldAgainst(scene, rest) ? leaseWait(node.config.timings) : 0)
+  return accepted + (mayBeHeldAgainst(snapshot, rest) ? leaseWait(node.config.timings) : 0)
 }
 
-function mayBeHeldAgainst({ node, view, now }: Scene, rest: readonly NodeId[]): boolean {
+function mayBeHeldAgainst({ node, view, now }: SiteSnapshot, rest: readonly NodeId[]): boolean {
   if (view.standing.kind === "needs-witness") return false
   const watch = node.witness.watches.get(quorumLease(node.self.site))
   if (watch?.lease !== undefined) {
@@ -105,19 +111,19 @@ export interface Voters {
 }
 
 /** `isCutOff`: the other sites are up but out of reach, so they may take the ticket. */
-type TicketProspect =
-  | (Prospect & { readonly isCutOff?: false })
-  | (Prospect & { readonly isCutOff: true; readonly trouble: Trouble })
+type TicketRetention =
+  | (Retention & { readonly isCutOff?: false })
+  | (Retention & { readonly isCutOff: true; readonly trouble: Trouble })
 
 /** Whether `rest` would keep the ticket, if its paths to the voters need a lost member or its services. */
 export function ticketAmong(
-  scene: Scene,
+  snapshot: SiteSnapshot,
   service: ServiceConfig,
   rest: readonly NodeId[],
   failovers: Failovers,
-): TicketProspect {
-  const { node, view } = scene
-  const prospectIf = (cut: "certain" | "possible"): TicketProspect => {
+): TicketRetention {
+  const { node, view } = snapshot
+  const retentionIf = (cut: "certain" | "possible"): TicketRetention => {
     const outage: Outage = (provider) => {
       if (provider.kind === "node")
         return view.members.includes(provider.node.id) && !rest.includes(provider.node.id)
@@ -130,22 +136,25 @@ export function ticketAmong(
       return isCut && found[0] !== undefined ? [{ site, why: dependencyText(node, found[0]) }] : []
     })
     const lostSites = lost.map(({ site }) => site)
-    const prospect = ticketOf(scene, service, { members: rest, lostSites, hasWitness: true, outage })
-    if (prospect.trouble === undefined || lost[0] === undefined) return prospect
+    const retention = ticketOf(snapshot, service, { members: rest, lostSites, hasWitness: true, outage })
+    if (retention.trouble === undefined || lost[0] === undefined) return retention
     return {
       isCutOff: true,
-      trouble: { reason: `${lost[0].why}; ${prospect.trouble.reason}`, by_design: false },
+      trouble: {
+        reason: { code: "path-cut", text: lost[0].why, effect: retention.trouble.reason },
+        by_design: false,
+      },
     }
   }
-  const certain = prospectIf("certain")
+  const certain = retentionIf("certain")
   if (certain.trouble !== undefined) return certain
-  const { trouble, doubt } = prospectIf("possible")
+  const { trouble, doubt } = retentionIf("possible")
   return { doubt: trouble?.reason ?? doubt }
 }
 
 /** Whether the site would keep the ticket of the service without interruption (SPEC M1, M12). */
-export function ticketOf(scene: Scene, service: ServiceConfig, left: Voters): Prospect {
-  const { node, now } = scene
+export function ticketOf(snapshot: SiteSnapshot, service: ServiceConfig, left: Voters): Retention {
+  const { node, now } = snapshot
   const { config } = node
   const { ticket } = service
   const state = node.tickets.get(ticket)
@@ -157,28 +166,28 @@ export function ticketOf(scene: Scene, service: ServiceConfig, left: Voters): Pr
     const vote = state.votes.get(site)
     return vote?.epoch === state.epoch && elapsed(now, vote.until) > voteRenewal(config.timings)
   })
-  const majority = ticketMajority(config, ticket)
-  if (voting.length >= majority) return {}
-  const witness = left.hasWitness && isWitnessVoter(config, ticket) ? 1 : 0
-  if (heard.length + witness < majority) {
-    const reason = `too few votes are left for ticket ${ticket}`
-    return { trouble: { reason, by_design: configured.length + witness < majority } }
+  const wins = (sites: readonly SiteId[], hasWitness = left.hasWitness) =>
+    winsTicket(config, ticket, sites, hasWitness)
+  if (wins(voting, false)) return {}
+  if (!wins(heard)) {
+    const reason = { code: "too-few-votes", ticket } as const
+    return { trouble: { reason, by_design: !wins(configured) } }
   }
-  const late = heard.filter((site) => !voting.includes(site)).join(" and ")
-  const unvoted = { doubt: `the vote of ${late} for ticket ${ticket} has not been renewed` }
-  if (voting.length + witness < majority) return unvoted
-  const path = witnessFor(scene, left.members, left.outage ?? outageOfSites(node, left.lostSites))
-  if (path.trouble !== undefined) return heard.length >= majority ? unvoted : path
-  return { doubt: path.doubt ?? boundElsewhere(scene, service) }
+  const late = heard.filter((site) => !voting.includes(site))
+  const unvoted = { doubt: { code: "vote-not-renewed", ticket, names: late } as const }
+  if (!wins(voting)) return unvoted
+  const path = witnessFor(snapshot, left.members, left.outage ?? outageOfSites(node, left.lostSites))
+  if (path.trouble !== undefined) return wins(heard, false) ? unvoted : path
+  return { doubt: path.doubt ?? boundElsewhere(snapshot, service) }
 }
 
 /** The witness's vote may be delayed, because it has not yet voted at this epoch (SPEC W6, W11). */
-function boundElsewhere({ node, now }: Scene, { ticket }: ServiceConfig): string | undefined {
+function boundElsewhere({ node, now }: SiteSnapshot, { ticket }: ServiceConfig): FailoverReason | undefined {
   const epoch = node.tickets.get(ticket)?.epoch ?? 0
   const watch = node.witness.watches.get(ticketLease(ticket))
   const { lease } = watch ?? {}
   const isFree = lease !== undefined && lease.epoch < epoch && (!lease.holder || lease.ttl <= restTtl)
   return (watch?.epoch === epoch || isFree) && (node.witness.believeFrom ?? now) <= now
     ? undefined
-    : `the witness's vote would be needed, and may still be bound to an earlier holder of ticket ${ticket}`
+    : { code: "earlier-holder", ticket }
 }

@@ -15,7 +15,7 @@ import type { CloneOrder } from "../step/effects.ts"
 import type { NodeEvent } from "../step/events.ts"
 import { report } from "../step/notices.ts"
 import { withEntry } from "../step/step.ts"
-import type { Lasting } from "./since.ts"
+import type { TimedCondition } from "./since.ts"
 import type { ServiceState, ServiceStep } from "./state.ts"
 
 export interface Clone {
@@ -128,14 +128,14 @@ export function repeatCloneOrders(node: ServiceState): void {
 const startedWithin = millis(20_000)
 
 /** Services that wait because one of their companions runs on no member. */
-export function awaitedCompanions(node: ServiceState): readonly Lasting[] {
+export function awaitedCompanions(node: ServiceState): readonly TimedCondition[] {
   return node.config.services.flatMap((service) => awaitedCompanion(node, service) ?? [])
 }
 
 export function awaitedCompanion(
   { ordered, view }: ServiceState,
   service: ServiceConfig,
-): Lasting | undefined {
+): TimedCondition | undefined {
   if (service.onlyWith === undefined || view === undefined) return undefined
   if (ordered.services.find((each) => each.service === service.name)?.assignment !== undefined)
     return undefined

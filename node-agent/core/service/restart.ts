@@ -4,6 +4,7 @@
  * This happens only where the coordinator would restart the whole service on this node immediately. Failure
  * limits and node selection are therefore the same as after a stop.
  */
+
 import { restartsResources } from "../../../protocol/version.ts"
 import { beginAct, endAct } from "../quorum/view.ts"
 import { applyOrdered, failuresOn } from "../replicated/apply.ts"
@@ -15,7 +16,7 @@ import { report } from "../step/notices.ts"
 import { log, withEntry } from "../step/step.ts"
 import { isNeeded, takeOperation } from "./activations.ts"
 import { mayRestartAtOnce } from "./coordinator/failures.ts"
-import { placementOf } from "./coordinator/placement.ts"
+import { placementOf } from "./coordinator/round.ts"
 import type { Activation, ServiceState, ServiceStep } from "./state.ts"
 import { enter, knownOf, setActivation } from "./transitions.ts"
 

@@ -1,7 +1,7 @@
 /** The life of the control process: its socket to the real-time process, its signals and its exit. */
 import { Socket } from "node:net"
 import { ActiveConfiguration } from "./active-configuration.ts"
-import { Control, type Judgement } from "./control.ts"
+import { Control } from "./control.ts"
 import { watchFirewall } from "./firewall/watch.ts"
 import { LineReader } from "./line-reader.ts"
 import type { FromControl, ToControl } from "./messages.ts"
@@ -9,7 +9,7 @@ import { takeNormalPriority } from "./normal-limits.ts"
 import { UrgentFirst } from "./services/urgent-first.ts"
 
 /** Runs until the socket on `descriptor` closes, then stops the services and exits. */
-export function runControl(descriptor: number, judgement: Judgement): void {
+export function runControl(descriptor: number): void {
   takeNormalPriority()
   // The real-time process decides when to exit. Signals to the whole process group (Ctrl-C, a service
   // manager) are meant for that process.
@@ -21,7 +21,7 @@ export function runControl(descriptor: number, judgement: Judgement): void {
   let control: Control | undefined
   const inbox = new UrgentFirst((message) => {
     if (message.kind === "setup") {
-      control = new Control(message.setup, new ActiveConfiguration(message.setup), send, judgement)
+      control = new Control(message.setup, new ActiveConfiguration(message.setup), send)
       void control.connect().then(() => watchFirewall((event) => send({ kind: "event", event })))
     } else control?.received(message)
   })

@@ -2,9 +2,11 @@
  * Chooses the proxy for a URL from `https_proxy`, `http_proxy` and `no_proxy`, in either case. A process that
  * has no such variable takes those of the systemd units, so that a command uses the same path as the service.
  */
+
 import { readFileSync } from "node:fs"
 import { readFile } from "node:fs/promises"
 import { BlockList, isIP } from "node:net"
+import { unitEnvironmentFile } from "../../../protocol/default-paths.ts"
 
 export interface ProxyServer {
   readonly url: URL
@@ -13,8 +15,6 @@ export interface ProxyServer {
 }
 
 export type ProxyVariables = Readonly<Record<string, string | undefined>>
-
-export const unitEnvironmentFile = "/etc/default/quorumbeat"
 
 export function proxyVariables(
   own: ProxyVariables = process.env,

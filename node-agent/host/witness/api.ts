@@ -2,6 +2,7 @@
 import type { GenericSchema } from "valibot"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { after, millis } from "../../../protocol/units.ts"
+import { edgeFault, pathAdvice } from "../../verdict/advice/path-advice.ts"
 import { addressFileName, storedLookup } from "../http/addresses.ts"
 import { certificateAdvice } from "../http/certificate-fault.ts"
 import type { Trust } from "../http/dialer.ts"
@@ -11,7 +12,6 @@ import { monotonicNow } from "../kernel/clock.ts"
 import { waitingFor } from "../kernel/progress.ts"
 import { checkAnswer } from "./answers.ts"
 import { isPinned } from "./certificate-pin.ts"
-import { edgeFault, pathAdvice } from "./path-advice.ts"
 
 export interface WitnessApi {
   /** URL of the deployment. */

@@ -2,8 +2,9 @@
  * Everything that shows users the state of the cluster, read from the programs under test and never from their source. A
  * command costs a fifth of a second of processor time, so displays are read only when a check needs them.
  */
-import type { Verdict } from "../../../node-agent/cli/status/verdict.ts"
+
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import type { Verdict } from "../../../node-agent/verdict/verdict.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { run } from "../../support/cluster/child.ts"
 import type { Lab } from "../../support/cluster/lab.ts"

@@ -102,7 +102,7 @@ export const fixes: readonly Fix[] = [
     name: "dashboard-verdict",
     patches: [
       patch(
-        "node-agent/cli/dashboard/overview/brief.ts",
+        "node-agent/verdict/overview/brief.ts",
         "nextFailure: verdict.next_failure.outcome",
         'nextFailure: verdict.threats.length > 0 ? "survived" : verdict.next_failure.outcome',
       ),
@@ -125,7 +125,7 @@ export const fixes: readonly Fix[] = [
     name: "other-subnet",
     patches: [
       patch(
-        "node-agent/core/ticket/standby-reports.ts",
+        "node-agent/core/ticket/reports/standby-reports.ts",
         'return reportOf(node, site)?.services.get(name) ?? { readiness: "unknown", reason }',
         'return { readiness: "ready", node: node.config.nodes.find((each) => each.site === site).id }',
       ),

@@ -1,11 +1,11 @@
 /** Health checks choose among the nodes of a service (SPEC CK). The tests count its starts. */
 import { describe, expect, test } from "vitest"
 import { currentLines } from "../../../node-agent/cli/explain/service.ts"
-import { checkProblems } from "../../../node-agent/cli/status/services/checks.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
 import { checkMetrics } from "../../../node-agent/host/control/metrics/check-metrics.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { checkProblems } from "../../../node-agent/verdict/services/checks.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import { type Plain, service } from "../../support/config-builder.ts"

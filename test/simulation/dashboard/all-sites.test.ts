@@ -1,9 +1,10 @@
 /** With the reports of the other sites, each node draws the same cluster. Without them, nothing is green. */
+
 import { describe, expect, test } from "vitest"
-import { reportAgeMax, withOtherSites } from "../../../node-agent/cli/dashboard/overview/all-sites.ts"
-import { overviewOf } from "../../../node-agent/cli/dashboard/overview.ts"
-import { reportedOverview } from "../../../node-agent/cli/dashboard/reported.ts"
 import { type SiteReport, siteReport } from "../../../node-agent/host/control/api/site-report.ts"
+import { reportAgeMax, withOtherSites } from "../../../node-agent/verdict/overview/all-sites.ts"
+import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
+import { overviewToReport } from "../../../node-agent/verdict/overview/reported.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import type { Overview } from "../../../worker/dashboard/overview.ts"
 import { reported } from "./reporting.ts"
@@ -12,7 +13,7 @@ type Cluster = ReturnType<typeof reported>
 
 function reportOf(cluster: Cluster, node: number): SiteReport {
   const answer = cluster.answerOf(node)
-  const overview = reportedOverview(overviewOf(answer, cluster.world.config, 0))
+  const overview = overviewToReport(answer, cluster.world.config, 0)
   if (overview === undefined) throw new Error("the overview is too large")
   return JSON.parse(JSON.stringify(siteReport(answer, overview)))
 }

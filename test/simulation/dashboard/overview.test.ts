@@ -1,9 +1,10 @@
 /** The overview of a node says what `judge` and the forecast say, in each state of a simulated cluster. */
+
 import { describe, expect, test } from "vitest"
-import { overviewOf } from "../../../node-agent/cli/dashboard/overview.ts"
-import { reportedOverview } from "../../../node-agent/cli/dashboard/reported.ts"
-import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
+import { overviewToReport } from "../../../node-agent/verdict/overview/reported.ts"
+import { judge } from "../../../node-agent/verdict/verdict.ts"
 import type { DiagramOptions } from "../../../worker/dashboard/diagram/scene.ts"
 import { withCommands } from "../../../worker/dashboard/diagram/verdict.ts"
 import type { Child, Element } from "../../../worker/dashboard/element.ts"
@@ -226,9 +227,8 @@ test("says that a service in maintenance may have failed", () => {
 })
 
 test("names the node in what it reports to the witness", () => {
-  const { model } = shown("pair without the witness")
-  const verdict = { ...model.verdict, sentence: "This node cannot reach the witness." }
-  expect(reportedOverview({ ...model, verdict })?.verdict.sentence).toBe("Node n1 cannot reach the witness.")
+  const { answer, config } = played("pair without the witness")
+  expect(overviewToReport(answer, config, 0)?.verdict.why).toContain("Node n1 cannot reach the witness")
 })
 
 test("a stale page claims nothing about the present, and offers no action", () => {

@@ -1,14 +1,14 @@
 /** A marker in the output of each kind of program is followed through real cores, at two sites, into the posts. */
 
 import { expect, it } from "vitest"
-import { overviewOf } from "../../../node-agent/cli/dashboard/overview.ts"
-import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { NodeEvent } from "../../../node-agent/core/step/events.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { redactedEvent, redactedStatus } from "../../../node-agent/host/control/witness/redaction.ts"
 import { disclosed } from "../../../node-agent/host/control/witness/with-verdict.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
+import { judge } from "../../../node-agent/verdict/verdict.ts"
 import { serviceName, wallTime } from "../../../protocol/units.ts"
 import { calmRing, calmVotes } from "../../support/calm.ts"
 import { accepted, parse, sitesOf, witness } from "../../support/config-builder.ts"

@@ -1,14 +1,14 @@
 /** Gives the posts of a simulated cluster their verdicts, as its agents would, and shows them to a witness. */
 
 import { expect } from "vitest"
-import { overviewOf } from "../../../node-agent/cli/dashboard/overview.ts"
-import { reportedOverview } from "../../../node-agent/cli/dashboard/reported.ts"
-import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { redactedStatus } from "../../../node-agent/host/control/witness/redaction.ts"
 import { withOverview, withVerdict } from "../../../node-agent/host/control/witness/with-verdict.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
+import { overviewToReport } from "../../../node-agent/verdict/overview/reported.ts"
+import { judge } from "../../../node-agent/verdict/verdict.ts"
 import { registrationOf } from "../../../protocol/configuration/registration.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import { encodeSummary, parseSummary, type Summary } from "../../../protocol/witness/summaries.ts"
@@ -65,9 +65,11 @@ class Reporting {
     const { now, world } = this
     if (world.host(posted.node).node === undefined) return
     const answer = redactedStatus(this.answerOf(posted.node), world.config)
-    const overview = () => reportedOverview(overviewOf(answer, world.config, now))
+    const overview = () => overviewToReport(answer, world.config, now)
     const read = parseSummary(
-      encodeSummary(withOverview(withVerdict({ ...posted, events: [] }, answer, judge, now), overview)),
+      encodeSummary(
+        withOverview(withVerdict({ ...posted, events: [] }, answer, judge(answer), now), overview),
+      ),
     )
     if (read.kind === "error") throw new Error(JSON.stringify(read.error))
     const { watch } = noteSummary(this.#watch, this.#configuration, read.value, now)

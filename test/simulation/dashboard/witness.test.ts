@@ -1,7 +1,7 @@
 /** The witness's overview shows what a node's does, from the posts of simulated agents. */
 import { expect, test } from "vitest"
-import { overviewOf } from "../../../node-agent/cli/dashboard/overview.ts"
-import { reportedOverview } from "../../../node-agent/cli/dashboard/reported.ts"
+import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
+import { reportedOverview } from "../../../node-agent/verdict/overview/reported.ts"
 import { overviewBytesMax } from "../../../protocol/witness/reported-overview.ts"
 import { expectSameAsNode } from "./reporting.ts"
 import { played, type SceneName } from "./scenes.ts"

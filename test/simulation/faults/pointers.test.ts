@@ -1,12 +1,12 @@
 /** What the sites make of the faults of pointers (SPEC PT7, PT8). */
 import { expect, test } from "vitest"
-import { pointerProblems } from "../../../node-agent/cli/status/services/pointers.ts"
 import { heartbeatWith } from "../../../node-agent/core/link/site-messages.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { asciiJson } from "../../../node-agent/core/step/json.ts"
 import type { PointerState } from "../../../node-agent/core/step/pointer.ts"
 import { pointerMetrics } from "../../../node-agent/host/control/metrics/pointer-metrics.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { pointerProblems } from "../../../node-agent/verdict/services/pointers.ts"
 import { frameLimits } from "../../../protocol/frames/frame.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { resource } from "../../support/config-builder.ts"

@@ -1,10 +1,10 @@
 /** Paths to voters that lead through the cluster: the forecast is read, and then its failure is caused. */
 import { expect, test } from "vitest"
-import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { judge } from "../../../node-agent/verdict/verdict.ts"
 import type { Path } from "../../../protocol/frames/paths.ts"
 import { nodeId, siteId } from "../../../protocol/units.ts"
 import type { LayoutName } from "../../support/layouts.ts"

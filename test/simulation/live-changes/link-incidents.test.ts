@@ -1,11 +1,11 @@
 /** [A6.6] What the witness concludes about link incidents from a node's post after a live change. */
 import * as v from "valibot"
 import { expect, test } from "vitest"
-import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { withLinks } from "../../../node-agent/host/control/witness/with-verdict.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { judge } from "../../../node-agent/verdict/verdict.ts"
 import { registrationOf } from "../../../protocol/configuration/registration.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { reportedVerdictSchema } from "../../../protocol/witness/reported-verdict.ts"

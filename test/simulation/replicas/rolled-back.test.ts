@@ -1,12 +1,12 @@
 /** Data that went back to a snapshot, with or without the agent's state (SPEC I9). */
 import { expect, test } from "vitest"
-import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { type InstanceNote, startTopics } from "../../../node-agent/core/step/replica.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { replicaRoleOf } from "../../../node-agent/host/control/health/paths.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { contains } from "../../../node-agent/simulation/replicas/writes.ts"
+import { judge } from "../../../node-agent/verdict/verdict.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"

@@ -3,10 +3,10 @@
  * there is a problem, and right about who takes over.
  */
 import { expect, test } from "vitest"
-import { judge, reasonsOf } from "../../../node-agent/cli/status/verdict.ts"
 import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { judge, reasonsOf } from "../../../node-agent/verdict/verdict.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf, calmVotes } from "../../support/calm.ts"
 import { type LayoutName, layoutNames } from "../../support/layouts.ts"

@@ -1,10 +1,10 @@
 /** A failed gate and a saved firewall that contains the gate, as the whole site sees them. */
 import { expect, test } from "vitest"
-import { faultsIn } from "../../../node-agent/cli/status/faults.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { createRandom } from "../../../node-agent/core/step/random.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { faultsIn } from "../../../node-agent/verdict/faults.ts"
 import { serviceName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
 import { configOf, selfLease } from "../../support/layouts.ts"

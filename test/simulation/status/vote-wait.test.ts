@@ -1,8 +1,8 @@
 /** The survivor of a pair has to wait for a vote of the witness that the lost node held (SPEC W11). */
 import { expect, test } from "vitest"
-import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import { judge } from "../../../node-agent/verdict/verdict.ts"
 import { configOf } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"
 

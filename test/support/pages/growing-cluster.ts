@@ -3,7 +3,7 @@
  * own. The operator's computer `own`, with the witness, is at a third location.
  */
 import { afterAll, afterEach, beforeAll } from "vitest"
-import { judge, reasonsOf } from "../../../node-agent/cli/status/verdict.ts"
+import { judge, reasonsOf } from "../../../node-agent/verdict/verdict.ts"
 import type { SitePlan } from "../cluster/layout.ts"
 import { waitFor } from "../cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../cluster/workplace.ts"

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net"
 import { join } from "node:path"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { alerts } from "../../../node-agent/cli/alerts/alerts.ts"
-import { CommandFailure } from "../../../node-agent/cli/command.ts"
+import { CommandFailure } from "../../../node-agent/processes/output.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
 
 async function witness(answer: object) {

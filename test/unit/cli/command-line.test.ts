@@ -1,10 +1,10 @@
 /** Every command and action gives the same form of answer to a wrong command line and to `--help`. */
 import { describe, expect, it, vi } from "vitest"
-import { CommandFailure } from "../../../node-agent/cli/command.ts"
 import { entriesOf, optionsOf } from "../../../node-agent/cli/command-line/description.ts"
 import { command } from "../../../node-agent/cli/command-line/parse.ts"
 import { loadCommand, loadCommands } from "../../../node-agent/cli/commands.ts"
 import { coreAction } from "../../../node-agent/cli/operator/action.ts"
+import { CommandFailure } from "../../../node-agent/processes/output.ts"
 
 const commands = await loadCommands()
 const inheritedNames = ["constructor", "__proto__", "toString", "hasOwnProperty"]

@@ -1,7 +1,6 @@
 /** The operator commands against the agent's real local API, with a core that only records requests. */
 import { PassThrough } from "node:stream"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
-import { CommandFailure } from "../../../node-agent/cli/command.ts"
 import type { Command } from "../../../node-agent/cli/command-line/parse.ts"
 import { fence, maintenance, node, service, ticket } from "../../../node-agent/cli/operator/commands.ts"
 import { witness } from "../../../node-agent/cli/witness/witness.ts"
@@ -11,6 +10,7 @@ import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
 import { apiSocketPath, LocalApi } from "../../../node-agent/host/control/api/local-api.ts"
 import type { HostStatus } from "../../../node-agent/host/control/messages.ts"
 import { monotonicNow } from "../../../node-agent/host/kernel/clock.ts"
+import { CommandFailure } from "../../../node-agent/processes/output.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
 
 const status = {

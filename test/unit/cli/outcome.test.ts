@@ -1,10 +1,10 @@
 import { join } from "node:path"
 import { describe, expect, it, vi } from "vitest"
-import { print, usageFailure } from "../../../node-agent/cli/command.ts"
 import { type Description, entriesOf } from "../../../node-agent/cli/command-line/description.ts"
 import { noteChange, noteFields } from "../../../node-agent/cli/command-line/outcome.ts"
 import { type Command, command } from "../../../node-agent/cli/command-line/parse.ts"
 import { loadCommand, loadCommands } from "../../../node-agent/cli/commands.ts"
+import { print, usageFailure } from "../../../node-agent/processes/output.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
 
 const onlyRead = [

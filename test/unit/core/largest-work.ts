@@ -1,6 +1,7 @@
 /** What the real-time process computes from the configuration, for the largest valid ones. */
 
-import { pendingMoves, placementOf } from "../../../node-agent/core/service/coordinator/placement.ts"
+import { pendingMoves } from "../../../node-agent/core/service/coordinator/placement.ts"
+import { placementOf } from "../../../node-agent/core/service/coordinator/round.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { documentOf, readDocument } from "../../../node-agent/host/files/configuration-document.ts"
 import { kinds } from "../../../node-agent/resources/kinds.ts"

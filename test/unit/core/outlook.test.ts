@@ -1,6 +1,6 @@
 /** What `status` says about the next failure, for each state that a cluster can be in. */
 import { describe, expect, test } from "vitest"
-import { outlookOf, type ServiceOutlook, type Threat } from "../../../node-agent/core/outlook.ts"
+import { forecastStatus, type ServiceOutlook, type Threat } from "../../../node-agent/core/outlook.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { oneSite, type Plain, service } from "../../support/config-builder.ts"
 import { configOf, type LayoutName, selfLease } from "../../support/layouts.ts"
@@ -36,9 +36,15 @@ function outlook({ layout, more = {}, members, change = () => undefined }: Situa
     }),
   )
   change(node)
-  const found = outlookOf(node, at(1200)).outlook.find((each) => each.service === "ledger")
+  const found = forecastStatus(node, at(1200)).outlook.find((each) => each.service === "ledger")
   if (found === undefined) throw new Error("the service has an outlook")
-  return found
+  // The cases compare the sentence, which is made from the cause.
+  const worded = <T extends Pick<Threat, "cause">>({ cause: _, ...rest }: T) => rest
+  return {
+    ...found,
+    threats: found.threats.map(worded),
+    ...(found.doubts && { doubts: found.doubts.map(worded) }),
+  }
 }
 
 const threat = (loss: string, reason: string): Threat => ({ loss, reason, by_design: false })

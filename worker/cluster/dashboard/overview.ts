@@ -5,8 +5,9 @@
 import type { Line, NodeRow, Overview, ServiceRow, SiteRow } from "../../dashboard/overview.ts"
 import { agoText } from "../../dashboard/words.ts"
 import type { Described } from "./described.ts"
+import { fromAfar } from "./older-agents.ts"
 import { hasIncident, isReporting, overviewsAbout, type Source, type Sources, sourcesOf } from "./sources.ts"
-import { fromAfar, verdictOf } from "./verdict.ts"
+import { verdictAtWitness } from "./verdict.ts"
 import { ballots, hasVote, nodeLine, siteLine, witnessRow } from "./votes.ts"
 
 export function overviewOf(described: Described, now: number): Overview {
@@ -16,7 +17,7 @@ export function overviewOf(described: Described, now: number): Overview {
   return {
     cluster: described.cluster,
     from: "the witness",
-    verdict: verdictOf(sources, services),
+    verdict: verdictAtWitness(sources, services),
     incidents: sources.incidents.map(({ id, title, severity, state }) => ({
       ...{ id, title },
       isCritical: severity === "critical",

@@ -2,17 +2,20 @@
  * The verdict on the witness's overview. It is that of the nodes, in their words. The witness's own
  * observations count only where it has none, or where a site is not reporting. Pure.
  */
+
 import { answers, type Condition } from "../../../protocol/losses.ts"
 import type { Problem, ServiceRow, Verdict } from "../../dashboard/overview.ts"
+import { conditionOfState } from "../../dashboard/overview.ts"
 import { agoText, sinceText } from "../../dashboard/words.ts"
-import { enumerated, hasIncident, type Source, type Sources } from "./sources.ts"
+import { fromAfar } from "./older-agents.ts"
+import { enumerated, hasIncident, type Sources } from "./sources.ts"
 import { holdersText } from "./votes.ts"
 
 type Words = Pick<Verdict, "condition" | "sentence" | "why" | "fix" | "problems">
 
 const askNode = "On any node: quorumbeat status"
 
-export function verdictOf(sources: Sources, services: readonly ServiceRow[]): Verdict {
+export function verdictAtWitness(sources: Sources, services: readonly ServiceRow[]): Verdict {
   const { described, sites, leading } = sources
   const { verdict } = described
   const own = observedKind(sources, services)
@@ -41,26 +44,12 @@ export function verdictOf(sources: Sources, services: readonly ServiceRow[]): Ve
   }
 }
 
-function worstAnswers({ leading, sites }: Sources): Verdict["answers"] {
+function worstAnswers({ leading }: Sources): Verdict["answers"] {
   const all = leading.flatMap(({ overview }) => overview.verdict.answers)
-  const site = leading.length > 1 ? "A site" : sites.length > 1 ? "The active site" : "The site"
   return [...Map.groupBy(all, ({ about }) => about)].map(([about, same]) => ({
-    about: about === "This site" ? site : about,
+    about,
     answer: answers.find((answer) => same.some((each) => each.answer === answer)) ?? "unknown",
   }))
-}
-
-/** A node speaks of itself and its site, which the witness has to name. */
-export function fromAfar(text: string, { name, report }: Source, { nameOf }: Sources): string {
-  return text
-    .replace(/\b([Tt])his site\b/g, (_, first) => `${first === "T" ? "Site" : "site"} ${name}`)
-    .replace(/\b[Tt]his node\b/g, (words) => (report === undefined ? words : nameOf(report.node)))
-    .replace(/\b(runs?|stops?|stopped|running) here\b/g, (_, verb) => `${verb} at ${name}`)
-}
-
-const conditionOf: Readonly<Record<Verdict["kind"], Condition>> = {
-  ...{ healthy: "healthy", degraded: "degraded", "service-down": "down", "no-rights": "no-quorum" },
-  ...{ hangs: "unknown", unknown: "unknown", silent: "no-contact" },
 }
 
 function reportedWords(sources: Sources, kind: Verdict["kind"]): Words {
@@ -77,9 +66,9 @@ function reportedWords(sources: Sources, kind: Verdict["kind"]): Words {
     }
   })
   if (worst === undefined || leading.length < (described.verdict?.nodes.length ?? 0))
-    return wordsOfProblems(conditionOf[kind], [...reportedProblems(sources), ...absences(sources)])
+    return wordsOfProblems(conditionOfState[kind], [...reportedProblems(sources), ...absences(sources)])
   if (worst.condition === "healthy" && kind !== "healthy")
-    return wordsOfProblems(conditionOf[kind], [...absences(sources), ...worst.problems])
+    return wordsOfProblems(conditionOfState[kind], [...absences(sources), ...worst.problems])
   const more = others.flatMap(({ condition, sentence, why, fix, problems }) =>
     condition === "healthy" ? problems : [{ text: [sentence, why].join(" ").trim(), fix }, ...problems],
   )
@@ -127,7 +116,7 @@ function observedWords(sources: Sources, kind: Verdict["kind"], services: readon
   const noticed = [...incidents.map(({ title }) => ({ text: title, fix: undefined })), ...absences(sources)]
   if (sources.isCorosync) return corosyncWords(sources, kind, noticed)
   const isBlocked = kind === "service-down" && services.some(({ state }) => state === "blocked")
-  const words = wordsOfProblems(isBlocked ? "blocked" : conditionOf[kind], noticed.slice(0, 1))
+  const words = wordsOfProblems(isBlocked ? "blocked" : conditionOfState[kind], noticed.slice(0, 1))
   const why = `This is what the witness observes. ${doubtWords(sources).why}`
   return { ...words, why, fix: words.fix ?? askNode }
 }
@@ -141,9 +130,9 @@ function corosyncWords(sources: Sources, kind: Verdict["kind"], [first]: readonl
     return { condition: "at-risk", sentence, why, fix, problems: [] }
   }
   if (first === undefined)
-    return { condition: conditionOf[kind], sentence: "Corosync reports no fault.", problems: [] }
+    return { condition: conditionOfState[kind], sentence: "Corosync reports no fault.", problems: [] }
   const hasNoQuorum = sources.incidents.some((each) => each.kind === "voice-lost")
-  return { ...wordsOfProblems(hasNoQuorum ? "no-quorum" : conditionOf[kind], [first]), fix }
+  return { ...wordsOfProblems(hasNoQuorum ? "no-quorum" : conditionOfState[kind], [first]), fix }
 }
 
 function doubtWords({ sites }: Sources): Pick<Words, "sentence"> & { readonly why: string } {

@@ -2,7 +2,7 @@
 import { NeverActive, type ServiceOutcome, whatIf } from "../../../node-agent/simulation/what-if.ts"
 import { duration, nodeName, outcomeWords, readPart } from "../../../node-agent/simulation/what-if-words.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import type { Fate, Trial } from "../diagram/simulated.ts"
+import type { SimulatedService, Trial } from "../diagram/simulated.ts"
 
 interface Question {
   readonly configuration: ClusterConfig
@@ -42,14 +42,19 @@ function resultOf(
   }
 }
 
-function fateOf(config: ClusterConfig, outcome: ServiceOutcome): Fate {
+function fateOf(config: ClusterConfig, outcome: ServiceOutcome): SimulatedService {
   const { service, before, after, longest, stoppedAfter, why } = outcome
   const [from, to] = [before, after].map(([id]) => (id === undefined ? undefined : nodeName(config, id)))
   const time = duration(stoppedAfter ?? longest)
   return { service, kind: kindOf(outcome), from, to, time, why, printed: outcomeWords(config, outcome) }
 }
 
-function kindOf({ before: [from], after: [to], longest, isBlocked }: ServiceOutcome): Fate["kind"] {
+function kindOf({
+  before: [from],
+  after: [to],
+  longest,
+  isBlocked,
+}: ServiceOutcome): SimulatedService["kind"] {
   if (to === undefined) return from === undefined ? "idle" : isBlocked ? "blocked" : "stops"
   if (to !== from) return "moves"
   return longest > 0 ? "pauses" : "stays"

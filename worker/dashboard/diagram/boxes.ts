@@ -7,7 +7,7 @@ import { agoText } from "../words.ts"
 import { confirmOff, nodeActions } from "./actions.ts"
 import { chipList, chipsAt, chipsOn } from "./chips.ts"
 import { answerLooks, classes, hueOf, type Shown, shown } from "./looks.ts"
-import { picked, type Scene } from "./scene.ts"
+import { type DiagramInput, picked } from "./scene.ts"
 
 function lost(ifLost: IfLost | undefined, name?: string, isUnseen = false): Child {
   if (ifLost === undefined) return undefined
@@ -20,7 +20,7 @@ function lost(ifLost: IfLost | undefined, name?: string, isUnseen = false): Chil
   )
 }
 
-export function witnessBox(scene: Scene, { state, title, detail, ifLost }: WitnessRow): Element {
+export function witnessBox(scene: DiagramInput, { state, title, detail, ifLost }: WitnessRow): Element {
   const [taken, control] = picked(scene, { kind: "witness" })
   const look = state === "votes" ? "deciding" : state
   return h(
@@ -48,7 +48,7 @@ const nodeLooks: Readonly<Record<NodeRow["state"], Shown>> = {
 const chipsMax = 5
 
 /** `tile` is small, for a large site. Any other place is the class of a box of its own. */
-export function nodeBox(scene: Scene, node: NodeRow, place?: string): Element {
+export function nodeBox(scene: DiagramInput, node: NodeRow, place?: string): Element {
   const { name, state, standby, isSelf, remark, ifLost, heardAt } = node
   const [taken, control] = picked(scene, { kind: "node", name })
   const isTile = place === "tile"
@@ -101,9 +101,14 @@ const roles: Readonly<Record<SiteRow["state"], readonly [string, Look?]>> = {
 }
 
 /** A larger site shows its nodes as tiles. Three or more sites have less room each. */
-const nodesMax = ({ sites }: Scene): number => (sites.length < 3 ? 4 : 2)
+const nodesMax = ({ sites }: DiagramInput): number => (sites.length < 3 ? 4 : 2)
 
-export function siteBox(scene: Scene, site: SiteRow, place: string, ...lines: readonly Child[]): Element {
+export function siteBox(
+  scene: DiagramInput,
+  site: SiteRow,
+  place: string,
+  ...lines: readonly Child[]
+): Element {
   const { name, state, remarks = [], ifLost } = site
   const [taken, control] = picked(scene, { kind: "site", name })
   const nodes = scene.nodes.filter((node) => node.site === name)
@@ -136,7 +141,7 @@ export function siteBox(scene: Scene, site: SiteRow, place: string, ...lines: re
 }
 
 /** The site of a pair lies behind its nodes. */
-export function siteFrame(scene: Scene, site: SiteRow): Element {
+export function siteFrame(scene: DiagramInput, site: SiteRow): Element {
   const [role, look] = roles[site.state]
   return h(
     "div",
@@ -148,7 +153,7 @@ export function siteFrame(scene: Scene, site: SiteRow): Element {
   )
 }
 
-function count({ nodes, now }: Scene, { name, state, heardAt, links }: SiteRow): Element {
+function count({ nodes, now }: DiagramInput, { name, state, heardAt, links }: SiteRow): Element {
   const all = nodes.filter(({ site }) => site === name)
   if (state !== "silent" && all.some((node) => node.state !== "unknown")) {
     const up = all.filter((node) => node.state === "up")

@@ -8,7 +8,7 @@ import { nodeBox, siteBox, siteFrame, witnessBox } from "./boxes.ts"
 import { chipKinds, chipsAt, chipsOn } from "./chips.ts"
 import { leg, path } from "./lines.ts"
 import { classes, hueOf } from "./looks.ts"
-import type { DiagramOptions, Scene } from "./scene.ts"
+import type { DiagramInput, DiagramOptions } from "./scene.ts"
 
 /** `actions` concern the whole site, and go into the first bar. */
 export function diagram(topology: Topology, options: DiagramOptions, ...actions: readonly Action[]): Element {
@@ -27,7 +27,7 @@ const voteSymbols: Readonly<Record<Vote["state"], IconName>> = {
   ...{ missing: "cross", unknown: "ask" },
 }
 
-function bar(scene: Scene, ballot: Ballot, more: readonly Action[]): Element {
+function bar(scene: DiagramInput, ballot: Ballot, more: readonly Action[]): Element {
   const votes = ballot.votes.map(({ voter, site, state, word }) =>
     h(
       "li",
@@ -52,7 +52,7 @@ function bar(scene: Scene, ballot: Ballot, more: readonly Action[]): Element {
 /** Where each leg leaves the witness, by the number of boxes. */
 const sides = [[], ["middle"], ["left", "right"], ["left", "middle", "right"]]
 
-function map(scene: Scene): Element {
+function map(scene: DiagramInput): Element {
   const { sites, nodes, witness } = scene
   const pair = sites.length === 1 && nodes.length === 2 ? sites[0] : undefined
   const boxes = pair === undefined ? sites : nodes
@@ -73,7 +73,7 @@ function map(scene: Scene): Element {
 }
 
 /** Up to three boxes side by side, with lines between them. */
-function row(scene: Scene, boxes: readonly (SiteRow | NodeRow)[]): readonly Child[] {
+function row(scene: DiagramInput, boxes: readonly (SiteRow | NodeRow)[]): readonly Child[] {
   const [first, , third] = boxes
   const parts = boxes.flatMap((box, index) => {
     const [number, next] = [index + 1, boxes[index + 1]]
@@ -87,13 +87,13 @@ function row(scene: Scene, boxes: readonly (SiteRow | NodeRow)[]): readonly Chil
 }
 
 /** The lines of more sites would cross, so each box lists those that are known and end there. */
-function listedBox(scene: Scene, site: SiteRow): Element {
+function listedBox(scene: DiagramInput, site: SiteRow): Element {
   const paths = scene.paths.filter(({ between }) => between[1] === site.name)
   const lines = paths.map(({ between }) => path(scene, between, "listed"))
   return siteBox(scene, site, "", ...[leg(scene, site, "listed") ?? [], lines].flat())
 }
 
-function key(scene: Scene): Child {
+function key(scene: DiagramInput): Child {
   const chips = [
     ...scene.nodes.flatMap((node) => chipsOn(node, scene)),
     ...scene.sites.flatMap((site) => chipsAt(site, scene)),

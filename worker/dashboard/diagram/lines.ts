@@ -3,7 +3,7 @@ import { type Element, h } from "../element.ts"
 import { type IconName, icon } from "../icons.ts"
 import type { Line } from "../overview.ts"
 import { classes } from "./looks.ts"
-import { type Part, picked, type Scene } from "./scene.ts"
+import { type DiagramInput, type Part, picked } from "./scene.ts"
 
 const labelLooks: Readonly<Record<Line["state"], readonly [string, IconName]>> = {
   up: ["good", "tick"],
@@ -28,7 +28,7 @@ interface Ends {
   readonly areShown: boolean
 }
 
-function line(scene: Scene, place: string, { state, label, above, below }: Line, ends: Ends): Element {
+function line(scene: DiagramInput, place: string, { state, label, above, below }: Line, ends: Ends): Element {
   const [taken, control] = picked(scene, ends.part)
   const [look, symbol] = labelLooks[state]
   const hasSmallPrint = ends.part.kind === "path" && !ends.areShown
@@ -51,7 +51,7 @@ function line(scene: Scene, place: string, { state, label, above, below }: Line,
 const namesEnds = (place: string): boolean => /\b(far|listed)\b/.test(place)
 
 export function leg(
-  scene: Scene,
+  scene: DiagramInput,
   { name, toWitness = unknown }: { readonly name: string; readonly toWitness?: Line | undefined },
   place: string,
 ): Element | undefined {
@@ -61,7 +61,7 @@ export function leg(
   return line(scene, place, toWitness, { part: { kind: "leg", name }, text, areShown })
 }
 
-export function path(scene: Scene, between: readonly [string, string], place: string): Element {
+export function path(scene: DiagramInput, between: readonly [string, string], place: string): Element {
   const found = scene.paths.find((each) => between.every((end) => each.between.includes(end)))
   const ends = { part: { kind: "path", between }, text: between.join(" to ") } as const
   return line(scene, place, found ?? unknown, { ...ends, areShown: namesEnds(place) })

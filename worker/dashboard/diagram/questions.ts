@@ -24,14 +24,14 @@ const isActive = ({ state }: ServiceRow): boolean => state === "running" || stat
 function eviction({ name, controls, successors = [] }: ServiceRow): Effect {
   const targets = controls?.targets ?? []
   const next = successors.find(({ node, answer }) => node !== undefined && answer === "yes")?.node
-  if (targets.length === 0) {
+  if (targets.length === 0 && controls?.canSwitchOver !== true) {
     const site = successors.find((each) => each.site !== undefined)?.site
     const unless = site === undefined ? "" : `, unless site ${site} takes over`
     return { text: `${name} stops${unless}: no other node of this site can run it.`, stops: true }
   }
   if (next === undefined && controls?.canSwitchOver === true)
     return { text: `${name} moves to another node.` }
-  return next === undefined
+  return next === undefined || controls?.canSwitchOver === false
     ? { text: `${name} may stop: no other node is known to be ready for it.`, stops: true }
     : { text: `${name} moves to ${next}.` }
 }

@@ -23,10 +23,10 @@ export interface DiagramOptions {
   readonly pick?: (part: Part) => Picked | undefined
 }
 
-export interface Scene extends Topology, DiagramOptions {}
+export interface DiagramInput extends Topology, DiagramOptions {}
 
 /** The class and the first child that a part gets from the hook. */
-export function picked({ pick }: Scene, part: Part): readonly [string | false, Child] {
+export function picked({ pick }: DiagramInput, part: Part): readonly [string | false, Child] {
   const found = pick?.(part)
   return found === undefined
     ? [false, undefined]

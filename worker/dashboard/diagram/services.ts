@@ -7,9 +7,9 @@ import { agoText } from "../words.ts"
 import { serviceActions } from "./actions.ts"
 import { replicaWords } from "./chips.ts"
 import { hueOf, type Shown, shown } from "./looks.ts"
-import type { Scene } from "./scene.ts"
+import type { DiagramInput } from "./scene.ts"
 
-export function servicesTable(scene: Scene): Element {
+export function servicesTable(scene: DiagramInput): Element {
   const { services, now, canOperate } = scene
   const isPast = services.every(({ state }) => state === "unknown")
   const all: readonly (readonly [string, (service: ServiceRow) => Child])[] = [
@@ -81,7 +81,7 @@ function stateCell({ state, maintenance, remarks }: ServiceRow): Element {
 /** A clone names up to this many nodes. */
 const namesMax = 4
 
-function place(scene: Scene, { state, owner, site, instances }: ServiceRow, isPast: boolean): Child {
+function place(scene: DiagramInput, { state, owner, site, instances }: ServiceRow, isPast: boolean): Child {
   const running = instances?.filter(({ runs }) => runs).map(({ node }) => node) ?? []
   const nodes = running.length > namesMax ? `${running.length} nodes` : running.join(", ")
   const name =
@@ -120,7 +120,7 @@ function replicas({ replicas: all, owner, state }: ServiceRow): Child {
   )
 }
 
-function actionsCell(scene: Scene, service: ServiceRow): Element {
+function actionsCell(scene: DiagramInput, service: ServiceRow): Element {
   const { first, others } = serviceActions(service, scene)
   const controls = h("div", { class: "actions" }, first && button(first), menu(service.name, others))
   return h("td", { class: "whole" }, controls)

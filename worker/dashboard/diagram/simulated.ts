@@ -19,9 +19,9 @@ export interface Result {
   /** False while only the first of several timings has been tried. */
   readonly isFinal: boolean
   /** The worst outcome of each service. */
-  readonly fates: readonly Fate[]
+  readonly fates: readonly SimulatedService[]
   /** The outcomes in the one try that the diagram shows, and the nodes that are up at its end. */
-  readonly drawn: readonly Fate[]
+  readonly drawn: readonly SimulatedService[]
   readonly survivors: readonly {
     readonly name: string
     readonly hasQuorum: boolean
@@ -30,7 +30,7 @@ export interface Result {
   }[]
 }
 
-export interface Fate {
+export interface SimulatedService {
   readonly service: string
   /** `idle`: it does not run even in the healthy cluster. */
   readonly kind: "stays" | "pauses" | "moves" | "stops" | "blocked" | "idle"
@@ -134,7 +134,7 @@ function witnessRow(isLost: boolean, voted: readonly string[] | undefined): Witn
 }
 
 /** A service that has moved also leaves a mark where it ran. */
-function chipsOf({ service: name, kind, from, to, time }: Fate): readonly ServiceRow[] {
+function chipsOf({ service: name, kind, from, to, time }: SimulatedService): readonly ServiceRow[] {
   const row = (state: string, owner: string | undefined, caption?: string): ServiceRow => ({
     ...{ name, state, owner, caption },
     ...{ remarks: [], replicas: [], maintenance: false },

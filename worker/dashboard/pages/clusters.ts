@@ -68,7 +68,7 @@ export interface ClusterList {
 }
 
 /** An outage that may be over still counts as one. Any other outdated state is unknown. */
-function conditionOf({ digest, isOutdated }: ClusterRow): Condition {
+function listedCondition({ digest, isOutdated }: ClusterRow): Condition {
   if (digest === undefined) return "unknown"
   return isOutdated && conditionLooks[digest.condition].look !== "bad" ? "unknown" : digest.condition
 }
@@ -79,7 +79,7 @@ const order: readonly Condition[] = conditions
   .flatMap((condition) => (condition === "healthy" ? ["never-heard", condition] : [condition]))
 
 function sorted(rows: readonly ClusterRow[]): readonly ClusterRow[] {
-  const rank = (row: ClusterRow): number => order.indexOf(conditionOf(row))
+  const rank = (row: ClusterRow): number => order.indexOf(listedCondition(row))
   return rows.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1))
 }
 
@@ -99,7 +99,10 @@ export function clusterList(unsorted: readonly ClusterRow[], from = ""): Cluster
     rows: all.slice(skipped, skipped + rowsMax),
     skipped,
     groups: order
-      .map((condition) => ({ condition, ...groupOf(all.filter((row) => conditionOf(row) === condition)) }))
+      .map((condition) => ({
+        condition,
+        ...groupOf(all.filter((row) => listedCondition(row) === condition)),
+      }))
       .filter(({ count }) => count > 0),
     voting: groupOf(all.filter(({ digest, isOutdated }) => digest?.vote !== undefined && !isOutdated)),
   }
@@ -207,7 +210,7 @@ const soft = (text: string): Element => h("span", { class: "soft" }, text)
 
 function row(cluster: ClusterRow, hasShares: boolean, now: number): Element {
   const { name, confirmedAt, isOutdated, share } = cluster
-  const condition = conditionOf(cluster)
+  const condition = listedCondition(cluster)
   const { word, look, symbol } = conditionLooks[condition]
   const digest = isOutdated ? undefined : cluster.digest
   const nodes = [...(digest?.sites ?? []).map((site) => site.nodes).join("")]

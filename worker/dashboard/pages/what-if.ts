@@ -3,9 +3,9 @@ import { diagram } from "../diagram/diagram.ts"
 import { classes, type Shown, shown } from "../diagram/looks.ts"
 import type { Part, Picked } from "../diagram/scene.ts"
 import {
-  type Fate,
   type Layout,
   type Result,
+  type SimulatedService,
   simulatedTopology,
   stopTime,
   type Trial,
@@ -54,7 +54,7 @@ function labelOf(part: Part): string {
 
 function band(trial: Trial | undefined): Element {
   const { down = [], result } = trial ?? {}
-  const [{ word, look, symbol }, sentence, why] = verdictOf(trial)
+  const [{ word, look, symbol }, sentence, why] = trialHeadline(trial)
   const isDone = result !== undefined && (!("fates" in result) || result.isFinal)
   const parts = down.length === 0 ? "" : ` --down ${down.join(",")}`
   return h(
@@ -90,7 +90,7 @@ function band(trial: Trial | undefined): Element {
   )
 }
 
-function verdictOf(trial: Trial | undefined): readonly [Shown, sentence: string, why: string] {
+function trialHeadline(trial: Trial | undefined): readonly [Shown, sentence: string, why: string] {
   const asking = shown("What if?", "plain", "ask")
   if (trial === undefined)
     return [
@@ -128,7 +128,7 @@ function verdictOf(trial: Trial | undefined): readonly [Shown, sentence: string,
 /** More names, or more different outcomes, are only counted. */
 const namedMax = 3
 
-function sentenceOf(fates: readonly Fate[]): string {
+function sentenceOf(fates: readonly SimulatedService[]): string {
   const groups = [...Map.groupBy(fates, (fate) => predicateOf(fate, false)).values()]
   if (groups.length >= namedMax) {
     const what = fates.some(({ to }) => to === undefined) ? "do not run" : "are interrupted, and run again"
@@ -144,14 +144,14 @@ function sentenceOf(fates: readonly Fate[]): string {
 
 const listed = (names: readonly string[]): string => names.join(", ").replace(/, (?!.*, )/, " and ")
 
-function predicateOf({ kind, to, time }: Fate, isPlural: boolean): string {
+function predicateOf({ kind, to, time }: SimulatedService, isPlural: boolean): string {
   const s = isPlural ? "" : "s"
   if (kind === "stops") return `stop${s} ${stopTime(time)}`
   if (kind === "blocked") return `wait${s} for an operator`
   return kind === "moves" ? `move${s} to ${to}, with ${time} of downtime` : `pause${s} for ${time}`
 }
 
-const fateLooks: Readonly<Record<Fate["kind"], Shown>> = {
+const fateLooks: Readonly<Record<SimulatedService["kind"], Shown>> = {
   stays: shown("Keeps running", "good", "ok"),
   pauses: shown("Pauses", "good", "clock"),
   moves: shown("Fails over", "good", "next"),

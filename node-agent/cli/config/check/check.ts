@@ -8,7 +8,6 @@ import type {
 import { withPointers } from "../../../../protocol/configuration/kind.ts"
 import { hasScopes, viewOf } from "../../../../protocol/configuration/scope.ts"
 import { type FaultBound, faultBounds } from "../../../../protocol/proof-sheet/failover.ts"
-import { type Survival, survivalOf } from "../../../../protocol/proof-sheet/survival.ts"
 import { checksOn } from "../../../core/step/check.ts"
 import { checkProblems } from "../../../host/control/checks/command.ts"
 import { readSecrets } from "../../../host/control/fence/agent.ts"
@@ -16,12 +15,13 @@ import { fenceProblemsHere } from "../../../host/control/fence/installed.ts"
 import { checkService, type MachineFinding } from "../../../host/control/preflight/check.ts"
 import { tooLongToApply } from "../../../host/files/configuration-document.ts"
 import { waitingFor } from "../../../host/kernel/progress.ts"
+import { type Survival, strandingsOf, strandingText, survivalOf } from "../../../preview/survival.ts"
+import { exitStatus, printJson } from "../../../processes/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
+import { duration } from "../../../verdict/words.ts"
 import { type Highlight, printColoured } from "../../colour.ts"
-import { exitStatus, printJson } from "../../command.ts"
 import { action } from "../../command-line/description.ts"
 import { readInput } from "../../input.ts"
-import { duration } from "../../status/words.ts"
 import { aligned } from "../../table.ts"
 import { siteLossLines } from "../site-loss.ts"
 import { findSelf, readConfiguration, withPartialAdvice } from "../this-node.ts"
@@ -123,7 +123,7 @@ function textOf(checked: Checked, isAll: boolean): string {
   const { config, warnings, machine } = checked
   const paragraphs = [
     [
-      verdictOf(checked),
+      headlineOf(checked),
       ...withoutFailover(config).map(({ name, reason }) => `no automatic failover of ${name}: ${reason}`),
       ...(machine === undefined ? [] : machineLines(machine)),
       ...warnings.map((warning) => `warning: ${warning}`),
@@ -136,7 +136,7 @@ function textOf(checked: Checked, isAll: boolean): string {
   return isAll ? `${text}\n${proofSheet(config)}` : text
 }
 
-function verdictOf({ config, warnings, machine }: Checked): string {
+function headlineOf({ config, warnings, machine }: Checked): string {
   const names = withoutFailover(config).map(({ name }) => name)
   const objections = [
     ...(has(machine, "problem") ? ["this machine cannot run every resource"] : []),
@@ -230,15 +230,24 @@ function failuresOf(config: ClusterConfig, service: ServiceConfig): readonly Fai
     const { fault: failure, worst } = bound
     if (service.mode === "manual" && (bound.successor !== undefined || bound.isRestarted))
       return { failure, outcome: "stops until an operator starts it (manual mode)", downtime_ms: null }
+    const stranding = bound.successor && strandingsOf(config)[bound.successor].get(service.name)
+    if (stranding !== undefined && stranding.reason.code !== "no-quorum")
+      return { failure, outcome: strandingText(stranding), downtime_ms: null }
     return { failure, outcome: outcomeOf(bound), downtime_ms: worst === undefined ? null : Math.ceil(worst) }
   })
 }
 
-function outcomeOf({ outcome, worst, successor, isBlocked, isRestarted }: FaultBound): string {
+function outcomeOf({
+  outcome,
+  stays,
+  stopsWithin,
+  worst,
+  successor,
+  isBlocked,
+  isRestarted,
+}: FaultBound): string {
   if (isBlocked) return "stops until an operator runs `quorumbeat fence confirm NODE`"
-  const plain = outcome
-    .replace(/^stays/, "keeps running")
-    .replace(/\w+_ttl ([\d.]+)$/, (_all, time) => duration(Number(time)))
+  const plain = `${stays ? "keeps running" : ""}${outcome}${stopsWithin ? ` within ${duration(stopsWithin.time)}` : ""}`
   if (worst === undefined || worst === 0) return plain
   const time = duration(worst)
   if (isRestarted) return `restarts within ${time}, on another node if possible`

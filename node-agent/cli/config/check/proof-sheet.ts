@@ -13,7 +13,8 @@ import {
   ticketMajority,
   ticketVoters,
 } from "../../../../protocol/configuration/votes.ts"
-import { assumed, type FaultBound, faultBounds } from "../../../../protocol/proof-sheet/failover.ts"
+import { assumed } from "../../../../protocol/proof-sheet/durations.ts"
+import { type FaultBound, faultBounds, outcomeText } from "../../../../protocol/proof-sheet/failover.ts"
 import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
 import {
   cronUse,
@@ -94,7 +95,7 @@ function proof(config: ClusterConfig, service: ServiceConfig): readonly string[]
 function faults(config: ClusterConfig, service: ServiceConfig): readonly string[] {
   return aligned(
     faultBounds(config, service, kinds).flatMap((bound) => [
-      [bound.fault, worst(bound).padStart(9), bound.outcome],
+      [bound.fault, worst(bound).padStart(9), outcomeText(bound)],
       ...(bound.figures === "" ? [] : [["", "", `= ${bound.figures}`]]),
     ]),
   )

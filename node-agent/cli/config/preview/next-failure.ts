@@ -1,43 +1,42 @@
 /** How a change of the configuration changes the answer to "would the next failure be survived?". */
+
+import { isSameData } from "../../../../protocol/canonical.ts"
+import { configChange } from "../../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import { ticketMajority, ticketVoters, viewStanding } from "../../../../protocol/configuration/votes.ts"
-import { type Survival, survivalOf } from "../../../../protocol/proof-sheet/survival.ts"
-import type { NodeStatus } from "../../../core/status.ts"
-import { duration } from "../../status/words.ts"
+import { type ClusterFacts, clusterModel } from "../../../preview/cluster-model.ts"
+import { type Survival, strandingsIn, strandingText, survivalOf } from "../../../preview/survival.ts"
+import { kinds } from "../../../resources/kinds.ts"
+import { duration } from "../../../verdict/words.ts"
 import { type NodeFindings, unableNodes } from "./preflight.ts"
 
-export interface FailureOutlook {
+export interface FailoverChanges {
   /** Services that end up without automatic failover. These lines come before all other output. */
   readonly losses: readonly string[]
   /** One line for each service and kind of failure whose answer changes. */
   readonly changes: readonly string[]
 }
 
-/** The services that no node could run after the change. */
+/** The services that no node could run after the change, because of what the nodes have found. */
 export function unrunnable(next: ClusterConfig, findings: readonly NodeFindings[]): readonly string[] {
-  return next.services
-    .filter((each) => withoutUnable(each, findings).nodes.length === 0)
-    .map(({ name }) => name)
+  const { outages } = clusterModel(next)
+  return [...clusterModel(withoutUnable(next, findings)).outages.keys()].filter((name) => !outages.has(name))
 }
 
-/** The names of the nodes that are not in a ring now. */
-export function downNodes({ peers }: Pick<NodeStatus, "peers">): readonly string[] {
-  return peers.filter(({ state }) => state !== "alive").map(({ name }) => name)
-}
-
-export function outlookOf(
+export function failoverChanges(
   active: ClusterConfig,
   next: ClusterConfig,
   findings: readonly NodeFindings[],
-  down: readonly string[] = [],
-): FailureOutlook {
+  facts: ClusterFacts = {},
+): FailoverChanges {
   const losses: string[] = []
   const changes: string[] = []
-  for (const service of next.services) {
+  const able = withoutUnable(next, findings)
+  const [whyBefore, whyAfter] = [outagesNow(active, facts), outagesNow(able, stillTrue(facts, active, next))]
+  for (const service of able.services) {
     const old = active.services.find(({ name }) => name === service.name)
     const before = old && survivalOf(active, old)
-    const able = withoutUnable(service, findings)
-    const after = survivalOf(next, able)
+
+    const after = survivalOf(able, service)
     const doubt = doubtAbout(service, findings)
     for (const lost of ["node", "site"] as const) {
       const [was, is] = [before?.[lost], after[lost]]
@@ -45,9 +44,9 @@ export function outlookOf(
       const subject = `next failure: ${service.name}, loss of a ${lost}`
       const isSame = from === to || (was === undefined && is === undefined)
       if (!isSame) changes.push(`${subject}: ${from === undefined ? "" : `${from} -> `}${to}`)
-      const now = is?.kind === "survived" ? whileDown(next, able, down, lost) : undefined
+      const now = is?.kind === "survived" ? whyAfter(service, lost) : undefined
       if (now !== undefined) changes.push(`${subject}: NOT SURVIVED ${now}`)
-      if (now !== undefined && old && was?.kind === "survived" && !whileDown(active, old, down, lost))
+      if (now !== undefined && old && was?.kind === "survived" && !whyBefore(old, lost))
         losses.push(`warning: after this change, ${service.name} has no automatic failover ${now}`)
       if (isSame) continue
       if (is?.kind === "survived" || (lost === "site" && after.node.kind === "not-survived")) continue
@@ -61,37 +60,46 @@ export function outlookOf(
   return { losses, changes }
 }
 
-/** Why a failure that the configuration survives would stop the service now. Undefined if it would not. */
-function whileDown(
+/** Why a failure would stop a service in the cluster's present state. Undefined if it would not. */
+function outagesNow(
   config: ClusterConfig,
-  service: ServiceConfig,
-  down: readonly string[],
-  lost: "node" | "site",
-): string | undefined {
-  const sites = config.tickets.find(({ name }) => name === service.ticket)?.sites ?? []
-  const nodes = config.nodes.filter(({ site }) => sites.includes(site))
-  const away = nodes.filter(({ name }) => down.includes(name)).map(({ name }) => name)
-  if (away.length === 0) return undefined
-  const up = nodes.filter(({ name }) => !away.includes(name))
-  const failures = Map.groupBy(up, ({ name, site }) => (lost === "node" ? name : site))
-  const reasons = [[], ...failures.values()].map((failed: typeof up) => {
-    const rest = up.filter((node) => !failed.includes(node))
-    const ids = rest.map(({ id }) => id)
-    const quorate = sites.filter((site) => viewStanding(config, site, ids).kind !== "minority")
-    const votes = ticketVoters(config, service.ticket).filter(
-      (voter) => voter.kind === "witness" || quorate.includes(voter.site),
-    )
-    if (votes.length < ticketMajority(config, service.ticket)) return "quorum would be lost"
-    const canRun = rest.some(({ id, site }) => service.nodes.includes(id) && quorate.includes(site))
-    return canRun ? undefined : "no other node could run it"
-  })
-  const reason = reasons.find((each) => each !== undefined)
-  return reason && `while ${away.join(", ")} ${away.length === 1 ? "is" : "are"} down: ${reason}`
+  facts: ClusterFacts,
+): (service: ServiceConfig, lost: "node" | "site") => string | undefined {
+  const strandings = strandingsIn(clusterModel(config, facts))
+  return ({ name, ticket }, lost) => {
+    const stranding = strandings[lost].get(name)
+    if (stranding === undefined || stranding.reason.code === "stopped-by-operator") return undefined
+    const { reason } = stranding
+    const isForAbsence =
+      reason.code === "no-quorum" ||
+      ("excluded" in reason && reason.excluded.every(({ code }) => code === "offline"))
+    const sites = config.tickets.find((each) => each.name === ticket)?.sites ?? []
+    const away = config.nodes.filter((each) => sites.includes(each.site) && facts.down?.includes(each.name))
+    if (!isForAbsence || away.length === 0) return `at present: ${strandingText(stranding)}`
+    const why = reason.code === "no-quorum" ? "quorum would be lost" : "no other node could run it"
+    return `while ${away.map((each) => each.name).join(", ")} ${away.length === 1 ? "is" : "are"} down: ${why}`
+  }
 }
 
-function withoutUnable(service: ServiceConfig, findings: readonly NodeFindings[]): ServiceConfig {
-  const unable = unableNodes(findings, [service.name, ...(service.onlyWith ?? [])]).map(({ id }) => id)
-  return { ...service, nodes: service.nodes.filter((id) => !unable.includes(id)) }
+/** The change may be the repair of what the status reports about a service, clone or check. */
+function stillTrue(facts: ClusterFacts, active: ClusterConfig, next: ClusterConfig): ClusterFacts {
+  const { replacedServices } = configChange(active, next, kinds)
+  const isSame = (key: "clones" | "checks") => isSameData(active[key], next[key])
+  return {
+    ...facts,
+    services: facts.services?.filter(({ name }) => !replacedServices.some((each) => each === name)) ?? [],
+    clones: isSame("clones") ? facts.clones : undefined,
+    checks: isSame("checks") ? facts.checks : undefined,
+  }
+}
+
+function withoutUnable(config: ClusterConfig, findings: readonly NodeFindings[]): ClusterConfig {
+  const narrowed = <T extends Pick<ServiceConfig, "name" | "nodes">>(each: T): T => {
+    const unable = unableNodes(findings, [each.name]).map(({ id }) => id)
+    return { ...each, nodes: each.nodes.filter((id) => !unable.includes(id)) }
+  }
+  const clones = config.clones?.map(narrowed)
+  return { ...config, services: config.services.map(narrowed), ...(clones && { clones }) }
 }
 
 /** Why the checks do not show that the service and its fencing would work. */

@@ -3,8 +3,8 @@ import { unsafeTransfers } from "../../../../protocol/configuration/change/holdi
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { ServiceName, SiteId } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
+import { CommandFailure, exitStatus } from "../../../processes/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
-import { CommandFailure, exitStatus } from "../../command.ts"
 import { type Step, stoppable } from "../steps.ts"
 
 /** Throws if the change would get stuck after its first step, which removes services, or lose an order. */

@@ -1,7 +1,8 @@
 /** Checks of a Corosync node that gets its third vote from `quorumbeat qnetd`. */
+
+import { CommandFailure } from "../../../processes/output.ts"
 import { drawbacksOf } from "../../../qnetd/host/device-settings.ts"
 import { Forbidden } from "../../agent-client.ts"
-import { CommandFailure } from "../../command.ts"
 import { deviceService, ownService } from "../../qnetd/services.ts"
 import { NoDevice } from "../../qnetd/status.ts"
 import { judgeVote } from "../../qnetd/verdict.ts"

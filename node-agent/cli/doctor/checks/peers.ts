@@ -1,7 +1,8 @@
 /** Checks that the ring's datagrams reach the peers. Only real packets can make one of them pass. */
 import { isIPv6 } from "node:net"
 import { datagramBytesMax } from "../../../../protocol/frames/frame.ts"
-import { mtuAdvice, ringKeyProblem } from "../../status/links.ts"
+import { mtuAdvice } from "../../../verdict/advice/advice.ts"
+import { ringKeyProblem } from "../../../verdict/links.ts"
 import { type Check, type Finding, fail, faultsOr, unknown, warn, withAgent } from "../check.ts"
 import { iptablesBlocks } from "../firewall/iptables.ts"
 import { nftablesBlocks } from "../firewall/nftables.ts"
@@ -53,7 +54,7 @@ export const peerChecks: readonly Check[] = [
             const faults = status.peers
               .filter(({ state }) => state === "down")
               .map(({ name, other_ring_key }) => {
-                const { text, fix } = ringKeyProblem(name)
+                const { text, fix = "" } = ringKeyProblem(name)
                 return other_ring_key
                   ? fail(text, fix)
                   : unknown(`nothing arrives from ${name}`, "quorumbeat status")

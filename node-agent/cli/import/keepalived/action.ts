@@ -1,5 +1,5 @@
 /** `quorumbeat import keepalived`. */
-import { usageFailure } from "../../command.ts"
+import { usageFailure } from "../../../processes/output.ts"
 import { action } from "../../command-line/description.ts"
 import { readInputLeniently } from "../../input.ts"
 import { importOptions, ofNode, runImport } from "../report.ts"

@@ -3,8 +3,8 @@ import { parseAddress } from "../../../../protocol/configuration/address.ts"
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { nameShape } from "../../../../protocol/configuration/values.ts"
 import { bracketed } from "../../../host/joining/new-node.ts"
+import { usageFailure } from "../../../processes/output.ts"
 import { corosyncLines } from "../../../qnetd/host/corosync-conf.ts"
-import { usageFailure } from "../../command.ts"
 import {
   type DraftNode,
   type Explanation,

@@ -3,7 +3,8 @@
  * node with the device's vote, so the two must never exist together (SPEC QD18). Each change is therefore
  * confirmed in every running Corosync before the next begins, and the command may be killed at any point.
  */
-import { CommandFailure, print, warn } from "../../command.ts"
+
+import { CommandFailure, print, warn } from "../../../processes/output.ts"
 import { uninterrupted } from "../../interruption.ts"
 import { reloadCorosync } from "../corosync-edit.ts"
 import { failure } from "../failure.ts"

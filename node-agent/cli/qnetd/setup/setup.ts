@@ -4,13 +4,13 @@
  * from the nodes what is left to do.
  */
 
+import { defaultPaths } from "../../../../protocol/default-paths.ts"
 import { fetchReach, type Invitation, parseInvitation } from "../../../host/witness/invitation.ts"
+import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../../processes/output.ts"
 import type { CorosyncConfiguration, DeviceSection } from "../../../qnetd/host/corosync-conf.ts"
 import { type Enrolment, writeEnrolment, writeToken } from "../../../qnetd/host/enrolment.ts"
-import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../command.ts"
 import { noteFields } from "../../command-line/outcome.ts"
 import { requireWritable } from "../../command-line/system-errors.ts"
-import { defaultPaths } from "../../paths.ts"
 import { authorityText, trustAuthority } from "../../witness/authority.ts"
 import { redeemed } from "../../witness/redemption.ts"
 import {

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto"
 import * as v from "valibot"
 import { objectClass } from "../../../host/witness/embedded.ts"
-import { print, usageFailure } from "../../command.ts"
+import { print, usageFailure } from "../../../processes/output.ts"
 import { type Cloudflare, json } from "./cloudflare.ts"
 
 const accountsPerPage = 50

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
 import { waitingFor } from "../../../host/kernel/progress.ts"
 import { fetchWitness } from "../../../host/witness/api.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../../command.ts"
+import { CommandFailure, exitStatus, usageFailure } from "../../../processes/output.ts"
 
 export interface Call {
   /** Completes the sentence "cannot ...". */

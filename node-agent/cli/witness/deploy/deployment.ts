@@ -10,7 +10,7 @@ import { type Result, reasonOf } from "../../../../protocol/result.ts"
 import { createCredential, createNodeKey, readNodeKey } from "../../../host/files/key.ts"
 import { takeLock } from "../../../host/files/lock.ts"
 import { replaceFileNow } from "../../../host/files/replace.ts"
-import { CommandFailure, exitStatus } from "../../command.ts"
+import { CommandFailure, exitStatus } from "../../../processes/output.ts"
 import { readSecretInput } from "../../input.ts"
 import { userFile } from "../saved.ts"
 

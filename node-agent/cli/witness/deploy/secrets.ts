@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto"
 import { readNodeKey } from "../../../host/files/key.ts"
 import { fetchKeyUse, fetchWitnessKeys } from "../../../host/witness/keys.ts"
-import { CommandFailure, exitStatus, usageFailure, warn } from "../../command.ts"
+import { CommandFailure, exitStatus, usageFailure, warn } from "../../../processes/output.ts"
 import { readSecretInput } from "../../input.ts"
 import { readReceiverKeys } from "../secrets.ts"
 import { bindingOf, type Worker } from "./account.ts"

@@ -13,7 +13,7 @@ import {
   findBundle,
   objectClass,
 } from "../../../host/witness/embedded.ts"
-import { CommandFailure, exitStatus } from "../../command.ts"
+import { CommandFailure, exitStatus } from "../../../processes/output.ts"
 import type { Binding, Worker } from "./account.ts"
 import { type Cloudflare, json, multipart, Refusal } from "./cloudflare.ts"
 

@@ -5,12 +5,12 @@
 import type { NodeId } from "../../../../protocol/units.ts"
 import { checksOf } from "../../step/check.ts"
 import { type Candidacy, isAble, targetOf } from "../coordinator/candidates.ts"
-import { hasLasted, type Lasting } from "../since.ts"
+import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { advantageOver, flawOn, hasChecks, passesOn, settleTime, unpassedOn } from "./results.ts"
 
 /** The conditions that the coordinator has to time for a service. */
-export function settlingChecks(node: ServiceState, candidacy: Candidacy): readonly Lasting[] {
+export function settlingChecks(node: ServiceState, candidacy: Candidacy): readonly TimedCondition[] {
   if (!hasChecks(candidacy.service)) return []
   const start = startable(node, candidacy)
   return [...reasonsToLeave(node, candidacy), ...(start === undefined ? [] : [start])]
@@ -21,11 +21,11 @@ export function mustLeaveForChecks(node: ServiceState, candidacy: Candidacy): bo
 }
 
 /** Each is timed separately, so that a check that flaps on one node does not delay a move to another. */
-function reasonsToLeave(node: ServiceState, candidacy: Candidacy): readonly Lasting[] {
+function reasonsToLeave(node: ServiceState, candidacy: Candidacy): readonly TimedCondition[] {
   const { service, record, view } = candidacy
   if (!hasChecks(service) || record.assignment === undefined) return []
   const { owner, epoch } = record.assignment
-  const lasting = (check: string, to: NodeId | "any"): Lasting => ({
+  const lasting = (check: string, to: NodeId | "any"): TimedCondition => ({
     what: `check:${service.name}:${epoch}:${check}:${to}`,
     wait: settleTime(node.config, [check]),
   })
@@ -38,7 +38,7 @@ function reasonsToLeave(node: ServiceState, candidacy: Candidacy): readonly Last
 }
 
 /** Begins with the membership, or when the first member passes all required checks. */
-function startable(node: ServiceState, { service, view }: Candidacy): Lasting | undefined {
+function startable(node: ServiceState, { service, view }: Candidacy): TimedCondition | undefined {
   const passes = (member: NodeId) => unpassedOn(view, member, service.require) === undefined
   if (!membersOf({ service, view }).some(passes)) return undefined
   return { what: `checks:${service.name}`, wait: settleTime(node.config, checksOf(service)) }

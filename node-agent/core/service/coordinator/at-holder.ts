@@ -1,4 +1,5 @@
 /** The state of a service at the site that holds its ticket, as other sites learn it. For operators only. */
+
 import type { Instant, ServiceName, SiteId } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
@@ -7,7 +8,7 @@ import { type HeldReport, type HeldServices, type HeldState, heldReports } from 
 import type { RemoteSite } from "../../ticket/state.ts"
 import { holdsTicket } from "../../ticket/votes.ts"
 import type { ServiceState } from "../state.ts"
-import { placementOf } from "./placement.ts"
+import { placementOf } from "./round.ts"
 import { isExpectedHere } from "./sequence.ts"
 
 export interface AtHolder {

@@ -15,21 +15,32 @@ import type { ServiceRecord } from "../../replicated/state.ts"
 import { bestOf, flawOn, unpassedOn } from "../checks/results.ts"
 import { missingOn } from "../clones.ts"
 import { furthestOf, replicaObstacle } from "../replicas/candidates.ts"
-import type { Lasting } from "../since.ts"
+import type { TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { pauseOf } from "./failures.ts"
 import { isBeingFenced } from "./fence-calls.ts"
 import type { ExcludedNode, Exclusion, Reason } from "./reasons.ts"
 
-export interface Candidacy {
-  readonly service: ServiceConfig
-  readonly record: ServiceRecord
-  readonly view: View
+/** What the placements of all services have in common in one step of the coordinator. */
+export interface Round {
   /** Services that the coordinator is about to assign, each with its node. */
   readonly planned: ReadonlyMap<ServiceName, NodeId>
   /** A member that is about to be fenced. */
   readonly condemned: NodeId | undefined
   readonly now: Instant
+  /** Only in a plan, where fencing is taken as done. */
+  readonly assumed?: Assumptions
+}
+
+export interface Assumptions {
+  /** Stands in for the reports of the replicas, which a plan cannot foresee. */
+  readonly dataObstacle: (service: ServiceName, member: NodeId) => Exclusion | undefined
+}
+
+export interface Candidacy extends Round {
+  readonly service: ServiceConfig
+  readonly record: ServiceRecord
+  readonly view: View
 }
 
 /**
@@ -76,7 +87,11 @@ function isPassedOver({ service, record, view }: Candidacy, member: NodeId): boo
 
 /** Why the node is not eligible for the service, or undefined if it is. Shown in `status`. */
 export function obstacleOf(node: ServiceState, candidacy: Candidacy, member: NodeId): Exclusion | undefined {
-  return obstacleBesideData(node, candidacy, member) ?? replicaObstacle(node, candidacy, member)
+  return (
+    obstacleBesideData(node, candidacy, member) ??
+    replicaObstacle(node, candidacy, member) ??
+    candidacy.assumed?.dataObstacle(candidacy.service.name, member)
+  )
 }
 
 /** The view as it would be once every node has met the obstacle that it expects. For forecasts only. */
@@ -176,7 +191,7 @@ export function failbackOf(
   node: ServiceState,
   candidacy: Candidacy,
   owner: NodeId,
-): (Lasting & { readonly to: NodeId }) | undefined {
+): (TimedCondition & { readonly to: NodeId }) | undefined {
   const { service, record } = candidacy
   const { failbackAfter: wait, nodes, name } = service
   if (wait === undefined || record.preferred === owner || record.mode !== "automatic") return undefined

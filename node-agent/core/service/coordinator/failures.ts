@@ -13,7 +13,7 @@ import { failuresOn } from "../../replicated/apply.ts"
 import type { Message } from "../../replicated/messages.ts"
 import { order } from "../../ring/token.ts"
 import { withEntry } from "../../step/step.ts"
-import { hasLasted, type Lasting } from "../since.ts"
+import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 
 type Forget = Message & { readonly kind: "forget" }
@@ -67,7 +67,7 @@ export function endsOfPauses({ pauses }: ServiceState): readonly Instant[] {
 }
 
 /** Failures with the time after which they are forgotten. */
-export function agingFailures(node: ServiceState): readonly (Lasting & { readonly forget: Forget })[] {
+export function agingFailures(node: ServiceState): readonly (TimedCondition & { readonly forget: Forget })[] {
   if (node.ordered.services.every(({ failures }) => failures.length === 0)) return []
   return node.config.services.flatMap(({ name: service, failureTimeout: wait = defaults.failureTimeout }) => {
     const record = node.ordered.services.find((each) => each.service === service)

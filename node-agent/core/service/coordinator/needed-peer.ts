@@ -1,15 +1,17 @@
 /** Whether a ring needs a flapping peer, so that the peer must not be held back (SPEC R17.3, R17.4). */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { Instant, NodeId } from "../../../../protocol/units.ts"
 import { layoutsOf, quorumUntil, siteStanding } from "../../quorum/rights.ts"
 import type { View } from "../../quorum/state.ts"
 import { coordinatorUplink } from "../../quorum/witness-state.ts"
 import { safetyOf } from "../grade.ts"
+import { hypothesisOf } from "../plan/hypothesis.ts"
+import { planOf } from "../plan/plan.ts"
 import { currentAssignment } from "../replicas/sets.ts"
 import { replicationStatus } from "../replicas/status.ts"
 import type { ServiceState } from "../state.ts"
-import { forecastWithout } from "./forecast.ts"
-import { placementOf } from "./placement.ts"
+import { placementOf } from "./round.ts"
 import { isExpectedHere } from "./sequence.ts"
 
 export function needsPeer(node: ServiceState, peer: NodeId, now: Instant): boolean {
@@ -29,9 +31,11 @@ export function canSpare(node: ServiceState, spared: readonly NodeId[], now: Ins
   if (siteStanding(layoutsOf(node, view), rest).kind !== "majority-alone") return false
   const services = node.config.services.filter(({ nodes }) => nodes.some((id) => spared.includes(id)))
   if (services.some((service) => hasTooFew(service, rest))) return false
-  return [...forecastWithout(node, view, spared, now)].every(
-    ([service, { kind }]) => kind === "starts" && safetyOf(node, service).grade !== "operator-only",
-  )
+  const { outcomes } = planOf(hypothesisOf(node, view, now), [{ kind: "lose", nodes: spared }])
+  return node.config.services.every((service) => {
+    const kind = outcomes.get(service.name)?.kind
+    return kind === undefined || (kind === "starts" && safetyOf(node, service).grade !== "operator-only")
+  })
 }
 
 /** A replica that is kept out falls behind, and could not take over when it is let in. */

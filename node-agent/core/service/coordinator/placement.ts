@@ -16,8 +16,8 @@ import { isInMaintenance } from "../../replicated/apply.ts"
 import { isConfirmedOff } from "../../replicated/confirmations.ts"
 import { fencedAfter } from "../../step/service-terms.ts"
 import { nameOf } from "../../step/step.ts"
-import { isDataLost, moveOf, siteOf } from "../../ticket/in-sync-sites.ts"
-import { isTermsOpen, oldTermsOf } from "../../ticket/open-terms.ts"
+import { isDataLost, siteOf } from "../../ticket/in-sync-sites.ts"
+import { oldTermsOf } from "../../ticket/open-terms.ts"
 import { holdsTicket, isForeignTicket, needsTicket } from "../../ticket/votes.ts"
 import { unheardSites } from "../../ticket/words.ts"
 import { hasChecks } from "../checks/results.ts"
@@ -29,14 +29,14 @@ import { awaitedPositions } from "../replicas/candidates.ts"
 import { whyLeftToSilentSite } from "../replicas/handover.ts"
 import { preparationOf } from "../replicas/preparation.ts"
 import { currentAssignment } from "../replicas/sets.ts"
-import { hasLasted, type Lasting } from "../since.ts"
+import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
-import { type Candidacy, failbackOf, noNodeAble, targetOf } from "./candidates.ts"
+import { type Candidacy, failbackOf, noNodeAble, type Round, targetOf } from "./candidates.ts"
 import { isOperatorNeeded } from "./fencing.ts"
 import type { Reason, RevokeReason } from "./reasons.ts"
 import { isUrgent, leavingPrerequisite, reasonToStop, type Situation, stopsAfter } from "./revocation.ts"
-import { startsAfter } from "./sequence.ts"
-import { condemned, strayOn, stuckOn } from "./unstoppable.ts"
+import { reasonNotToStart, startsAfter } from "./sequence.ts"
+import { strayOn, stuckOn } from "./stuck.ts"
 
 export type Placement =
   | { readonly kind: "assign"; readonly node: NodeId }
@@ -57,19 +57,28 @@ export type Placement =
   /** These nodes are not fenced, and waiting will not fence them. */
   | { readonly kind: "blocked"; readonly nodes: readonly NodeId[] }
 
-/** `planned` has the services that the coordinator is about to assign. */
-export function placementOf(
-  node: ServiceState,
-  service: ServiceConfig,
-  now: Instant,
-  planned = node.view?.assigning ?? noPlan,
-): Placement {
-  const situation = situationOf(node, service, { now, planned, condemned: condemned(node) })
+export interface Placed {
+  readonly service: ServiceConfig
+  readonly placement: Placement
+}
+
+/** One service at a time, because each placement restricts those with anti-affinity to it (SPEC S18). */
+export function placementsIn(node: ServiceState, round: Round): readonly Placed[] {
+  const planned = new Map(round.planned)
+  const current = { ...round, planned }
+  return node.config.services.map((service) => {
+    const placement = placementIn(node, service, current)
+    if (placement.kind === "assign" || placement.kind === "wait") planned.set(service.name, placement.node)
+    return { service, placement }
+  })
+}
+
+export function placementIn(node: ServiceState, service: ServiceConfig, round: Round): Placement {
+  const situation = situationOf(node, service, round)
   if ("code" in situation) return hold(situation)
-  const { record, view } = situation
+  const { record, view, now } = situation
   const assignment = currentAssignment(record, view)
-  if (assignment === undefined)
-    return strayFencing(node, situation) ?? takeover(node, situation, assignInOrder)
+  if (assignment === undefined) return strayFencing(node, situation) ?? takeover(node, situation)
   const { owner } = assignment
   if (assignment.revoked)
     return stuck(node, situation) ?? hold({ code: "stopping", node: nameOf(node, owner) })
@@ -88,31 +97,20 @@ export function placementOf(
   return { kind: "revoke", epoch: assignment.epoch, reason }
 }
 
-/** Where the service would go if its owner were gone and fenced. Only for forecasts: it skips SPEC S2. */
-export function placementOnceFenced(node: ServiceState, service: ServiceConfig, now: Instant): Placement {
-  const situation = situationOf(node, service, { now, planned: noPlan, condemned: undefined })
-  if ("code" in situation) return hold(situation)
-  return takeover(node, situation, (_node, _situation, target) => ({ kind: "assign", node: target }))
-}
-
 /** Returns a reason instead if the service cannot be placed at all. */
-function situationOf(
-  node: ServiceState,
-  service: ServiceConfig,
-  rest: Pick<Candidacy, "now" | "planned" | "condemned">,
-): Situation | Reason {
+function situationOf(node: ServiceState, service: ServiceConfig, round: Round): Situation | Reason {
   const record = node.ordered.services.find((each) => each.service === service.name)
   const ticket = node.tickets.get(service.ticket)
   const { view } = node
   if (record === undefined || ticket === undefined || view === undefined) return { code: "unknown" }
   if (!configurationAgrees(node, view)) return { code: "configuration-mismatch" }
-  return { service, record, ticket, view, ...rest }
+  return { service, record, ticket, view, ...round }
 }
 
 const noPlan: Candidacy["planned"] = new Map()
 
 /** Conditions that move a service once they have lasted: a failback, or the results of health checks. */
-export function pendingMoves(node: ServiceState, now: Instant): readonly Lasting[] {
+export function pendingMoves(node: ServiceState, now: Instant): readonly TimedCondition[] {
   const { view } = node
   if (view === undefined) return []
   return node.config.services.flatMap((service) => {
@@ -124,13 +122,10 @@ export function pendingMoves(node: ServiceState, now: Instant): readonly Lasting
   })
 }
 
-function takeover(node: ServiceState, situation: Situation, assign: typeof assignWhenFenced): Placement {
+function takeover(node: ServiceState, situation: Situation): Placement {
   const { service, record, ticket, view, now } = situation
-  if (isInMaintenance(node.ordered, service.name)) return hold({ code: "maintenance" })
-  if (isTermsOpen(node, service)) return hold({ code: "configuration-spreading" })
-  if (record.wanted === "stopped") return hold({ code: "stopped-by-operator" })
-  if (moveOf(node, ticket.ticket) !== undefined) return hold({ code: "ticket-moving" })
-  if (record.mode === "manual" && !record.summoned) return hold({ code: "manual" })
+  const held = reasonNotToStart(node, service, record)
+  if (held !== undefined) return hold(held)
   if (isHeld(node, service.name) || isBeingReplaced(node, service.name))
     return hold({ code: "configuration-changing" })
   if (isForeignTicket(node, ticket.ticket)) return hold({ code: "no-ticket" })
@@ -159,7 +154,7 @@ function takeover(node: ServiceState, situation: Situation, assign: typeof assig
     const isPending = "excluded" in reason && reason.excluded.some(({ code }) => code === "check-pending")
     return isEarly || isPending ? hold(reason) : { kind: "nowhere", reason }
   }
-  const placement = assign(node, situation, target)
+  const placement = assignInOrder(node, situation, target)
   const first = placement.kind === "assign" ? startsAfter(node, service, view, now) : undefined
   return first === undefined ? placement : hold({ code: "starts-after", service: first })
 }
@@ -198,7 +193,9 @@ function isStopped(view: View, service: ServiceConfig, member: NodeId): boolean 
 
 /** Absent owners are fenced while the start waits (SPEC S28.2). */
 function assignInOrder(node: ServiceState, situation: Situation, target: NodeId): Placement {
-  const placement = assignWhenFenced(node, situation, target)
+  const placement: Placement = situation.assumed
+    ? { kind: "assign", node: target }
+    : assignWhenFenced(node, situation, target)
   const leaving = placement.kind === "blocked" ? undefined : leavingPrerequisite(node, situation)
   return leaving === undefined ? placement : hold({ code: "starts-after", service: leaving })
 }

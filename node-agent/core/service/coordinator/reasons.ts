@@ -145,6 +145,11 @@ export function reasonText(reason: Reason): string {
   }
 }
 
+/** The reason as it follows "because". */
+export function reasonClause(reason: Reason): string {
+  return reason.code === "starts-after" ? `it ${reasonText(reason)}` : reasonText(reason)
+}
+
 const acceptLoss = "to continue without them: service accept-loss"
 
 /** For example `a2 is in standby, a3 is offline`. */

@@ -19,7 +19,7 @@ import type { ServiceState } from "../state.ts"
 import { type Candidacy, failbackOf, isAble, isFit } from "./candidates.ts"
 import type { RevokeReason } from "./reasons.ts"
 import { isAwaited, prerequisitesOf } from "./sequence.ts"
-import { stuckOn } from "./unstoppable.ts"
+import { stuckOn } from "./stuck.ts"
 
 /** For these reasons the right ends immediately. The owner still stops the dependents first (SPEC S38.1). */
 const immediate: readonly RevokeReason[] = ["mandate-changed", "active-at-another-site", "owner-lacks-writes"]

@@ -1,13 +1,17 @@
 /**
  * The order in which services of a site start (SPEC S28). `revocation.ts` has the order of their stops.
  */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { Instant, ServiceName } from "../../../../protocol/units.ts"
 import type { View } from "../../quorum/state.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
+import { moveOf } from "../../ticket/in-sync-sites.ts"
+import { isTermsOpen } from "../../ticket/open-terms.ts"
 import { holdsTicket, isForeignTicket, needsTicket } from "../../ticket/votes.ts"
 import type { ServiceState } from "../state.ts"
+import type { Reason } from "./reasons.ts"
 
 /** Whether the service should run at this site now, as far as operators and tickets decide. */
 export function isExpectedHere(node: ServiceState, record: ServiceRecord, now: Instant): boolean {
@@ -45,4 +49,17 @@ export function prerequisitesOf({ after = [], onlyWith = [] }: ServiceConfig): r
 
 function isRunning({ service, assignment }: ServiceRecord, { phases }: View): boolean {
   return assignment !== undefined && phases.get(assignment.owner)?.get(service)?.phase === "running"
+}
+
+/** What keeps the service from starting at this site, whichever nodes are eligible. */
+export function reasonNotToStart(
+  node: ServiceState,
+  service: ServiceConfig,
+  record: ServiceRecord,
+): Reason | undefined {
+  if (isInMaintenance(node.ordered, service.name)) return { code: "maintenance" }
+  if (isTermsOpen(node, service)) return { code: "configuration-spreading" }
+  if (record.wanted === "stopped") return { code: "stopped-by-operator" }
+  if (moveOf(node, service.ticket) !== undefined) return { code: "ticket-moving" }
+  return record.mode === "manual" && !record.summoned ? { code: "manual" } : undefined
 }

@@ -6,7 +6,7 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import { type Instant, millis, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
 import type { Assignment, ServiceRecord } from "../../replicated/state.ts"
 import { isDeparting, isPresentElsewhere, moveOf } from "../../ticket/in-sync-sites.ts"
-import type { Lasting } from "../since.ts"
+import type { TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { currentAssignment, reportedBy, setOf } from "./sets.ts"
 
@@ -32,7 +32,7 @@ export function preparationOf(
   service: ServiceConfig,
   record: ServiceRecord,
   { owner, epoch }: Assignment,
-): Lasting | undefined {
+): TimedCondition | undefined {
   if (service.replicas !== true || node.view === undefined || !isAboutToEnd(node, record, owner))
     return undefined
   const isRunning = node.view.phases.get(owner)?.get(service.name)?.phase === "running"
@@ -67,7 +67,7 @@ export function preparesToLeave(
   return !view.departing.includes(self.id) || preparationOf(node, service, record, assignment) !== undefined
 }
 
-export function preparations(node: ServiceState): readonly Lasting[] {
+export function preparations(node: ServiceState): readonly TimedCondition[] {
   return node.config.services.flatMap((service) => {
     const record = node.ordered.services.find((each) => each.service === service.name)
     const assignment = record && node.view && currentAssignment(record, node.view)

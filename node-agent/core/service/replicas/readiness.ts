@@ -5,23 +5,23 @@
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import { isWitnessVoter, ticketMajority } from "../../../../protocol/configuration/votes.ts"
+import { isWitnessVoter, winsTicket } from "../../../../protocol/configuration/votes.ts"
 import { namesOf } from "../../../../protocol/proof-sheet/grade.ts"
 import { elapsed, type Instant, type NodeId, type SiteId } from "../../../../protocol/units.ts"
 import { outageOfSites } from "../../quorum/path-dependencies.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
 import { witnessDoubt, witnessTrouble } from "../../quorum/witness-trouble.ts"
-import { isInMaintenance, isInStandby } from "../../replicated/apply.ts"
+import { isInStandby } from "../../replicated/apply.ts"
 import { haveSameConfiguration } from "../../ring/marks.ts"
 import type { Readiness, Unreadiness } from "../../step/replica.ts"
 import { nameOf } from "../../step/step.ts"
 import { newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
-import { isTermsOpen } from "../../ticket/open-terms.ts"
 import { type SilentVoter, silentVoters } from "../../ticket/set-voters.ts"
 import { witnessVoter } from "../../ticket/votes.ts"
 import { mayBeAwake } from "../../ticket/waking.ts"
 import { obstacleOf, withExpectedObstacles } from "../coordinator/candidates.ts"
 import { type ExcludedNode, type Exclusion, excludedText } from "../coordinator/reasons.ts"
+import { reasonNotToStart } from "../coordinator/sequence.ts"
 import type { ServiceState } from "../state.ts"
 
 /** Undefined while the service never had a primary. */
@@ -90,12 +90,12 @@ export function heldBack(node: ServiceState, service: ServiceConfig, now: Instan
   const { site } = node.self
   const record = node.ordered.services.find((each) => each.service === service.name)
   if (!hasQuorum(node, now)) return { cause: "no-quorum", reason: `${site} has no quorum` }
-  if (isInMaintenance(node.ordered, service.name))
-    return { cause: "maintenance", reason: `it is in maintenance at ${site}` }
-  if (record?.wanted === "stopped") return { cause: "stopped", reason: `an operator stopped it at ${site}` }
-  if (record?.mode === "manual" && !record.summoned)
+  const code = record && reasonNotToStart(node, service, record)?.code
+  if (code === "maintenance") return { cause: "maintenance", reason: `it is in maintenance at ${site}` }
+  if (code === "stopped-by-operator") return { cause: "stopped", reason: `an operator stopped it at ${site}` }
+  if (code === "manual")
     return { cause: "manual", reason: `an operator has to start it at ${site} (mode manual)` }
-  if (isTermsOpen(node, service) || !haveSameConfiguration(node))
+  if (code === "configuration-spreading" || !haveSameConfiguration(node))
     return { cause: "configuration-differs", reason: `not all nodes have the configuration of ${site}` }
   return undefined
 }
@@ -142,14 +142,10 @@ function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId):
     away === undefined
       ? (troubleOf(witnessVoter) ?? (unconfirmed || undefined))
       : { cause: "witness-unreachable", reason: `at ${self.site}, ${away}` }
-  const troubles = [
-    ...sitesOfTicket(node, service.ticket)
-      .filter((site) => site !== lost)
-      .map(ofSite),
-    ...(isWitnessVoter(config, service.ticket) ? [ofWitness] : []),
-  ]
-  const words = troubles.filter((trouble) => trouble === undefined).length
-  return words >= ticketMajority(config, service.ticket) ? undefined : troubles.find(Boolean)
+  const left = sitesOfTicket(node, service.ticket).filter((site) => site !== lost)
+  const voting = left.filter((site) => ofSite(site) === undefined)
+  if (winsTicket(config, service.ticket, voting, ofWitness === undefined)) return undefined
+  return left.map(ofSite).find(Boolean) ?? (isWitnessVoter(config, service.ticket) ? ofWitness : undefined)
 }
 
 export function silenceOf({ voter, reason }: SilentVoter): Unreadiness {

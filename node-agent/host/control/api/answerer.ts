@@ -1,6 +1,7 @@
 /** Connects the queries of other nodes to the parts of the control process (SPEC LN13). */
 import type { NodeConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
+import { ticketObstacles } from "../../../preview/ticket-move.ts"
 import { wallNow } from "../../kernel/clock.ts"
 import type { ActiveConfiguration, Configured } from "../active-configuration.ts"
 import type { Answerer } from "../history/answers.ts"
@@ -9,8 +10,6 @@ import type { Log } from "../log-writer.ts"
 import type { ControlSetup, FromControl } from "../messages.ts"
 import { PreflightAnswers } from "../preflight/questions.ts"
 import type { ServiceRunners } from "../services/runners.ts"
-import { ticketObstacles } from "../services/ticket-obstacles.ts"
-import type { Depict } from "../witness/with-verdict.ts"
 import type { LocalApi } from "./local-api.ts"
 import { isRehearsing } from "./rehearsal.ts"
 
@@ -20,13 +19,12 @@ interface Parts {
   readonly node: Pick<NodeConfig, "id" | "name" | "site">
   readonly api: LocalApi
   readonly services: ServiceRunners
-  readonly depict: Depict
   readonly log: Log
   readonly send: (message: FromControl) => void
 }
 
 export function answerersOf(parts: Parts): (from: NodeId) => Answerer {
-  const { setup, active, node, api, services, depict, log, send } = parts
+  const { setup, active, node, api, services, log, send } = parts
   const preflight = new PreflightAnswers()
   return (from) => ({
     historySince: (since) => api.historySince(since),
@@ -40,7 +38,7 @@ export function answerersOf(parts: Parts): (from: NodeId) => Answerer {
       api.lookAgain()
       return api.status && api.answerTo(api.status)
     },
-    overview: (answer) => depict(answer, active.current.config, wallNow()),
+    overview: (answer) => overviewToReport(answer, active.current.config, wallNow()),
     instance: api.instance,
     preflight: (question) => preflight.answer(from, question, active.current.config, node.id),
     leave: () => {

@@ -17,7 +17,7 @@ import { wallNow } from "../../kernel/clock.ts"
 import type { LogLine } from "../messages.ts"
 import { changesBetween, type Transition } from "../transitions.ts"
 import { LastRuns, type SiteRun, siteRunsBetween } from "./last-runs.ts"
-import { type Observation, type Observed, Observer, observation, type WhereaboutsIn } from "./observations.ts"
+import { type Observation, type Observed, Observer, observation } from "./observations.ts"
 import { lineOfChange, linesOfEvents, RecentLog } from "./recent-log.ts"
 import type { Seen } from "./start-watch.ts"
 
@@ -50,7 +50,7 @@ export interface HistoryOptions {
   readonly unusable: (reason: string) => void
   readonly bytesMax?: number
   /** For the observations of the timeline. */
-  readonly timeline?: { readonly whereabouts: WhereaboutsIn; readonly config: () => ClusterConfig }
+  readonly timeline?: { readonly config: () => ClusterConfig }
 }
 
 export class History {
@@ -71,7 +71,7 @@ export class History {
   constructor(options: HistoryOptions) {
     this.#options = options
     this.#path = join(options.directory, historyFile)
-    this.#observer = options.timeline && new Observer(options.timeline.whereabouts)
+    this.#observer = options.timeline && new Observer()
     this.#writing = this.#recall()
   }
 

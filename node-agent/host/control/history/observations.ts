@@ -2,9 +2,10 @@
  * What the history stores for the timeline alone. These are changes with further values of `what`, for which
  * no version prints a sentence. So 0.2.0 reads them, from a file or from a peer, and skips them.
  */
+
 import type { StartSteps } from "../../../../protocol/events/start-steps.ts"
-import type { Whereabouts } from "../../../../protocol/verdict.ts"
 import type { NodeStatus } from "../../../core/status.ts"
+import { whereaboutsIn } from "../../../verdict/whereabouts.ts"
 import type { LogLine } from "../messages.ts"
 import type { Transition } from "../transitions.ts"
 import { lastHeard, type Seen, StartWatch } from "./start-watch.ts"
@@ -29,23 +30,16 @@ export interface Observed {
   readonly line?: LogLine | undefined
 }
 
-export type WhereaboutsIn = (status: NodeStatus) => readonly Whereabouts[]
-
 export function observation(what: Observation["what"], subject: string, to: string, more = {}): Observation {
   return { what, subject, from: "", to, more }
 }
 
 export class Observer {
   readonly #starts = new StartWatch()
-  readonly #whereabouts: WhereaboutsIn
   #states = new Map<string, Observation>()
   #members: readonly string[] = []
   /** When the ring of these members broke. */
   #gather: LogLine | undefined
-
-  constructor(whereabouts: WhereaboutsIn) {
-    this.#whereabouts = whereabouts
-  }
 
   see(seen: Seen): readonly Observed[] {
     const { status, fresh } = seen
@@ -87,7 +81,7 @@ export class Observer {
         observation("holder", ticket, held || holder_heard === true ? holder : ""),
       ),
       ...sites.flatMap(({ name, state }) => (state === "own" ? [] : [observation("site", name, state)])),
-      ...this.#whereabouts(status).map(({ name, runs, site }) =>
+      ...whereaboutsIn(status).map(({ name, runs, site }) =>
         observation("whereabouts", name, runs, site === undefined ? {} : { SITE: site }),
       ),
     ]

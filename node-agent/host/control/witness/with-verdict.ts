@@ -5,39 +5,18 @@ import { linksOf } from "../../../../protocol/configuration/spare-links.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
 import type { WallTime } from "../../../../protocol/units.ts"
 import { ringKey } from "../../../../protocol/units.ts"
-import type { VerdictSummary } from "../../../../protocol/verdict.ts"
-import {
-  lineCharactersMax,
-  linesMax,
-  type ReportedOverview,
-} from "../../../../protocol/witness/reported-overview.ts"
-import type { ReportedVerdict } from "../../../../protocol/witness/reported-verdict.ts"
+import type { ReportedOverview } from "../../../../protocol/witness/reported-overview.ts"
 import { encodeSummary, postBytesMax, type Summary } from "../../../../protocol/witness/summaries.ts"
+import { overviewToReport } from "../../../verdict/overview/reported.ts"
+import { shortened } from "../../../verdict/shortened.ts"
+import type { Verdict } from "../../../verdict/verdict.ts"
+import { judge } from "../../../verdict/verdict.ts"
 import { packedOutline } from "../../witness/outline.ts"
 import type { LocalApi, StatusAnswer } from "../api/local-api.ts"
 import { redactedEvent, redactedStatus } from "./redaction.ts"
 
-type Problems = readonly { readonly text: string; readonly fix: string | undefined }[]
-
-/** The function behind `quorumbeat status`. It belongs to the command line, so it is passed in. */
-export type Judge = (answer: StatusAnswer) => VerdictSummary &
-  Readonly<Record<"not_running" | "faults" | "threats" | "site_loss", Problems>> & {
-    readonly standby_site: readonly string[]
-    readonly next_failure: {
-      readonly text: string
-      readonly details: readonly string[]
-    }
-  }
-
 /** A larger document gets no verdict, so that it stays far below the limit of a post. */
 const documentBytesMax = postBytesMax / 2
-
-/** Makes the overview of the dashboard for the witness. It is passed in like the judge. */
-export type Depict = (
-  answer: StatusAnswer,
-  config: ClusterConfig,
-  now: number,
-) => ReportedOverview | undefined
 
 const fits = (summary: Summary): boolean => Buffer.byteLength(encodeSummary(summary)) <= documentBytesMax
 
@@ -53,13 +32,18 @@ export function disclosed(summary: Summary, config: ClusterConfig): Summary {
   return fits(whole) ? whole : posted
 }
 
-export function withVerdict(summary: Summary, answer: StatusAnswer, judge: Judge, now: WallTime): Summary {
+export function withVerdict(
+  summary: Summary,
+  answer: StatusAnswer,
+  verdict: Verdict,
+  now: WallTime,
+): Summary {
   if (!describesSameState(answer, summary, now)) return summary
   const virtual_ips = answer.virtual_ips?.map(({ service, addresses }) => ({
     service,
     addresses: [...addresses],
   }))
-  const whole = { ...summary, verdict: { ...shortened(judge(answer)), ...(virtual_ips && { virtual_ips }) } }
+  const whole = { ...summary, verdict: { ...shortened(verdict), ...(virtual_ips && { virtual_ips }) } }
   return fits(whole) ? whole : summary
 }
 
@@ -95,45 +79,12 @@ function describesSameState({ status, age_ms }: StatusAnswer, summary: Summary, 
   )
 }
 
-function shortened(verdict: ReturnType<Judge>): ReportedVerdict {
-  const { state, not_running, faults, threats, site_loss, next_failure: next, standby_site } = verdict
-  const problems = [...not_running, ...faults, ...threats, ...site_loss].map(({ text, fix }) => ({
-    text: cut(text),
-    fix: wholeOrNone(fix),
-  }))
-  return {
-    state,
-    problems: firstOf(problems, (text) => ({ text, fix: undefined })),
-    next_failure: {
-      outcome: next.outcome,
-      text: cut(next.text),
-      details: firstOf(next.details.map(cut), String),
-    },
-    standby_site: firstOf(standby_site.map(cut), String),
-  }
-}
-
-/** Half of a command is worse than none. */
-export function wholeOrNone(fix: string | undefined): string | undefined {
-  return fix === undefined || fix.length > lineCharactersMax ? undefined : fix
-}
-
-export function cut(text: string): string {
-  return text.length <= lineCharactersMax ? text : `${text.slice(0, lineCharactersMax - 3)}...`
-}
-
-export function firstOf<Line>(lines: readonly Line[], lineOf: (text: string) => Line): Line[] {
-  if (lines.length <= linesMax) return [...lines]
-  const shown = lines.slice(0, linesMax - 1)
-  return [...shown, lineOf(`${lines.length - shown.length} more in quorumbeat status`)]
-}
-
 /** The post may carry a claim, so it goes out even if the verdict fails. */
 export function postOf(
   summary: Summary,
   config: ClusterConfig,
   api: Pick<LocalApi, "status" | "answerTo" | "failed">,
-  { judge, depict }: { readonly judge: Judge; readonly depict: Depict },
+
   now: WallTime,
 ): Summary {
   const { status } = api
@@ -141,8 +92,8 @@ export function postOf(
   try {
     if (status === undefined) return posted
     const answer = redactedStatus(api.answerTo(status), config)
-    posted = withLinks(withVerdict(posted, answer, judge, now), answer, config)
-    return withOverview(posted, () => depict(answer, config, now))
+    posted = withLinks(withVerdict(posted, answer, judge(answer), now), answer, config)
+    return withOverview(posted, () => overviewToReport(answer, config, now))
   } catch (cause) {
     api.failed(reasonOf(cause))
     return posted

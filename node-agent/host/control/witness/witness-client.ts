@@ -17,6 +17,7 @@ import {
   type Reply,
   type Summary,
 } from "../../../../protocol/witness/summaries.ts"
+import { type EdgeFault, edgeFault } from "../../../verdict/advice/path-advice.ts"
 import { readAuthorities } from "../../files/authorities.ts"
 import type { NodeKey } from "../../files/key.ts"
 import { addressFileName } from "../../http/addresses.ts"
@@ -25,7 +26,6 @@ import type { PostFault } from "../../http/faults.ts"
 import { type HttpAnswer, HttpClient } from "../../http/http-post.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import { isPinned } from "../../witness/certificate-pin.ts"
-import { type EdgeFault, edgeFault } from "../../witness/path-advice.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEffect, ControlEvent } from "../messages.ts"
 import { AnswerTimes } from "./answer-times.ts"

@@ -1,10 +1,10 @@
 // [LC25] What `quorumbeat join` finds out about this machine, and says, before the cluster changes.
 import { expect, onTestFinished, test, vi } from "vitest"
-import { print, withHeadlines } from "../../../../node-agent/cli/command.ts"
 import { newClusterText, withNode } from "../../../../node-agent/cli/config/text/cluster-text.ts"
 import { withService } from "../../../../node-agent/cli/config/text/service-text.ts"
 import { agreeTo, fitnessFor } from "../../../../node-agent/cli/joining/fitness.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
+import { print, withHeadlines } from "../../../../node-agent/processes/output.ts"
 import { accepted, key } from "../../../support/config-builder.ts"
 
 const read = (text: string) => accepted(readConfigText(text, sha256Hex))

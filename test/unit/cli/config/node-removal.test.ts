@@ -1,11 +1,13 @@
 // The steps with which `quorumbeat node remove` removes a node.
+
 import { describe, expect, test } from "vitest"
 import { findSelf } from "../../../../node-agent/cli/config/this-node.ts"
 import { removalPlan } from "../../../../node-agent/cli/operator/removal-plan.ts"
-import { refuseStranding } from "../../../../node-agent/cli/operator/remove-node.ts"
-import type { NodeStatus } from "../../../../node-agent/core/status.ts"
+import { withChange } from "../../../../node-agent/core/service/plan/hypothesis.ts"
 import { documentOf } from "../../../../node-agent/host/files/configuration-document.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
+import { evacuationObstacle } from "../../../../node-agent/preview/moves.ts"
+import { type SiteFacts, siteModel } from "../../../../node-agent/preview/site-model.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { siteLayout } from "../../../../protocol/configuration/votes.ts"
 import { nodeId } from "../../../../protocol/units.ts"
@@ -95,14 +97,15 @@ describe("[LC23] with an unfinished change", () => {
 
 test("a primary's node is removed only if a node that could take over is in sync", () => {
   const { active } = fileOf([1, 1, 1], web('["a1", "a2", "a3"]'))
-  const [node, ...peers] = active.nodes.map(({ id, name }) => ({ id, name, standby: name === "a2" }))
+  const leaving = findSelf(active, "a3")
   const removal = (...inSync: readonly string[]) => {
     const replicas = active.nodes.map(({ name }) => ({ node: name, in_sync: inSync.includes(name) }))
     const services = [{ name: "web", state: "running", owner: "a3", unable: [], replicas }]
-    const status = { node, peers, ring: { members: ["a1", "a2", "a3"] }, services }
-    return () => refuseStranding(active, findSelf(active, "a3"), status as unknown as NodeStatus)
+    const model = siteModel(active, leaving.site, { standby: ["a2"], services } as unknown as SiteFacts)
+    const tickets = active.tickets.map(({ name }) => name)
+    return evacuationObstacle(withChange(model, { kind: "gain-tickets", tickets }), leaving)
   }
-  expect(removal("a3")).toThrow("no node that could take it is in sync")
-  expect(removal("a3", "a2")).toThrow("no node that could take it is in sync")
-  expect(removal("a3", "a1")).not.toThrow()
+  expect(removal("a3")).toContain("no node that could take it is in sync")
+  expect(removal("a3", "a2")).toContain("no node that could take it is in sync")
+  expect(removal("a3", "a1")).toBeUndefined()
 })

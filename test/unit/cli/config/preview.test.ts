@@ -1,7 +1,7 @@
 // What a command says about the next failure before it changes the configuration, and how it asks the nodes.
 import { randomBytes } from "node:crypto"
 import { describe, expect, test } from "vitest"
-import { outlookOf } from "../../../../node-agent/cli/config/preview/next-failure.ts"
+import { failoverChanges } from "../../../../node-agent/cli/config/preview/next-failure.ts"
 import { findingLines, type NodeFindings } from "../../../../node-agent/cli/config/preview/preflight.ts"
 import { newClusterText, withNode } from "../../../../node-agent/cli/config/text/cluster-text.ts"
 import { withService } from "../../../../node-agent/cli/config/text/service-text.ts"
@@ -34,11 +34,11 @@ function found(answer: NodeFindings["answer"]): readonly NodeFindings[] {
 
 describe("[LC25] the outlook of a change", () => {
   test("is empty if no answer changes", () => {
-    expect(outlookOf(pair(ipService), pair(ipService), [])).toEqual({ losses: [], changes: [] })
+    expect(failoverChanges(pair(ipService), pair(ipService), [])).toEqual({ losses: [], changes: [] })
   })
 
   test("gives the failover time of a new service", () => {
-    expect(outlookOf(pair(undefined), pair(ipService), [])).toEqual({
+    expect(failoverChanges(pair(undefined), pair(ipService), [])).toEqual({
       losses: [],
       changes: [expect.stringMatching(/^next failure: web, loss of a node: survived within [\d.]+ m?s$/)],
     })
@@ -50,7 +50,7 @@ describe("[LC25] the outlook of a change", () => {
     ["one node", pair({ ...ipService, nodes: ["n2"] }), "only n2 can run it"],
     ["no witness", pair(ipService, oneSite(2, { tie_breaker: "n1" })), "if n1 dies, it stops until"],
   ])("names the loss of automatic failover through %s", (_, next, reason) => {
-    const { losses, changes } = outlookOf(pair(ipService), next, [])
+    const { losses, changes } = failoverChanges(pair(ipService), next, [])
     expect(losses).toEqual([
       expect.stringMatching(/^warning: this change loses the automatic failover of web: /),
     ])
@@ -60,14 +60,16 @@ describe("[LC25] the outlook of a change", () => {
 
   test("names the loss of the failover to another site", () => {
     const sites = (web: Plain) => accepted(parse({ ...twoSites(), service: [service("web", web)] }))
-    expect(outlookOf(sites(selfLease), sites({ ...selfLease, nodes: ["n1", "n2"] }), []).losses).toEqual([
+    expect(
+      failoverChanges(sites(selfLease), sites({ ...selfLease, nodes: ["n1", "n2"] }), []).losses,
+    ).toEqual([
       "warning: this change loses the automatic failover to another site of web: no other site can run it",
     ])
   })
 
   test("does not count a node that cannot run the service", () => {
     const findings = found(ok([{ level: "problem", subject: "s", text: "no such unit", prevents: ["web"] }]))
-    expect(outlookOf(pair(undefined), pair(ipService), findings).losses).toEqual([
+    expect(failoverChanges(pair(undefined), pair(ipService), findings).losses).toEqual([
       "warning: web will have no automatic failover: only n1 can run it",
     ])
     expect(findingLines(findings)).toEqual(["warning: on n2: s: no such unit"])
@@ -77,12 +79,12 @@ describe("[LC25] the outlook of a change", () => {
     const of = (count: number, more: Plain = {}) =>
       accepted(parse({ ...oneSite(count), witness, service: [service("web", { ...ipService, ...more })] }))
     const now = "next failure: web, loss of a node: NOT SURVIVED while n3 is down: "
-    expect(outlookOf(of(3), of(3), [], ["n3"])).toEqual({
+    expect(failoverChanges(of(3), of(3), [], { down: ["n3"] })).toEqual({
       losses: [],
       changes: [`${now}quorum would be lost`],
     })
-    expect(outlookOf(of(5), of(5), [], ["n3"])).toEqual({ losses: [], changes: [] })
-    expect(outlookOf(of(5), of(5, { nodes: ["n1", "n3"] }), [], ["n3"])).toEqual({
+    expect(failoverChanges(of(5), of(5), [], { down: ["n3"] })).toEqual({ losses: [], changes: [] })
+    expect(failoverChanges(of(5), of(5, { nodes: ["n1", "n3"] }), [], { down: ["n3"] })).toEqual({
       losses: [expect.stringContaining("after this change, web has no automatic failover while n3 is down")],
       changes: [`${now}no other node could run it`],
     })
@@ -97,13 +99,15 @@ describe("[LC25] the outlook of a change", () => {
       prevents: [],
       isFencing: true,
     } as const
-    expect(outlookOf(pair({}), pair({}, { witness, fence: [device] }), found(ok([finding]))).changes).toEqual(
-      ["next failure: web, loss of a node: NOT SURVIVED -> unknown, because n2 cannot use a fence device"],
-    )
+    expect(
+      failoverChanges(pair({}), pair({}, { witness, fence: [device] }), found(ok([finding]))).changes,
+    ).toEqual([
+      "next failure: web, loss of a node: NOT SURVIVED -> unknown, because n2 cannot use a fence device",
+    ])
   })
 
   test("is unknown if a node does not answer", () => {
-    expect(outlookOf(pair(undefined), pair(ipService), found(err("n2 is down"))).changes).toEqual([
+    expect(failoverChanges(pair(undefined), pair(ipService), found(err("n2 is down"))).changes).toEqual([
       "next failure: web, loss of a node: unknown, because n2 could not be checked",
     ])
   })

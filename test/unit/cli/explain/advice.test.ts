@@ -1,12 +1,12 @@
 // Every `quorumbeat` command that a message of the product names is accepted by the command-line parser.
 
 import { expect, test } from "vitest"
-import { CommandFailure } from "../../../../node-agent/cli/command.ts"
 import { type Description, optionsBelow } from "../../../../node-agent/cli/command-line/description.ts"
 import { command } from "../../../../node-agent/cli/command-line/parse.ts"
 import { loadCommand, loadCommands } from "../../../../node-agent/cli/commands.ts"
 import { chosenChecks } from "../../../../node-agent/cli/doctor/doctor.ts"
 import { explanationOf } from "../../../../node-agent/cli/explain/explain.ts"
+import { CommandFailure } from "../../../../node-agent/processes/output.ts"
 import {
   commandsIn,
   inserted,

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { explain, explanationOf } from "../../../../node-agent/cli/explain/explain.ts"
-import { refusals } from "../../../../node-agent/cli/explain/reasons.ts"
 import { rules } from "../../../../node-agent/cli/explain/rules.ts"
+import { refusals } from "../../../../node-agent/verdict/advice/witness-reasons.ts"
 import { requestReasons } from "../../../../worker/common/errors.ts"
 
 async function explained(...words: readonly string[]): Promise<string> {

@@ -2,11 +2,11 @@
 import { readFileSync } from "node:fs"
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
-import { CommandFailure } from "../../../../node-agent/cli/command.ts"
 import type { Imported } from "../../../../node-agent/cli/import/draft.ts"
 import { draftText } from "../../../../node-agent/cli/import/draft-text.ts"
 import { decodeText } from "../../../../node-agent/host/files/text.ts"
 import { plainOfText, readEditedText } from "../../../../node-agent/host/files/toml-file.ts"
+import { CommandFailure } from "../../../../node-agent/processes/output.ts"
 import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import { hazardRefusals } from "../../../../protocol/configuration/checks/hazards.ts"
 import {

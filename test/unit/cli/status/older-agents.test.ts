@@ -1,9 +1,9 @@
 /** The commands of this release with an agent that sends sentences and no codes. */
 
 import { expect, test } from "vitest"
-import { withReasonCodes } from "../../../../node-agent/cli/status/older-agents.ts"
-import { threatsIn } from "../../../../node-agent/cli/status/threats.ts"
 import { type NodeStatus, statusOf } from "../../../../node-agent/core/status.ts"
+import { withReasonCodes } from "../../../../node-agent/verdict/older-agents.ts"
+import { threatsIn } from "../../../../node-agent/verdict/threats.ts"
 import { siteId } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"
 import { at, nodeInView } from "../../core/node-builder.ts"

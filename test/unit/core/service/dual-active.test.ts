@@ -1,4 +1,5 @@
 /** SPEC S22: the same service is active on two nodes, of one site or of two. */
+
 import { describe, expect, test } from "vitest"
 import { heartbeatWith } from "../../../../node-agent/core/link/site-messages.ts"
 import { step } from "../../../../node-agent/core/node.ts"
@@ -6,7 +7,7 @@ import type { ReportedPhase } from "../../../../node-agent/core/quorum/state.ts"
 import type { Cause } from "../../../../node-agent/core/replicated/cause.ts"
 import type { Phase } from "../../../../node-agent/core/replicated/state.ts"
 import { reconcileActivations } from "../../../../node-agent/core/service/activations.ts"
-import { placementOf } from "../../../../node-agent/core/service/coordinator/placement.ts"
+import { placementOf } from "../../../../node-agent/core/service/coordinator/round.ts"
 import { noteActiveElsewhere } from "../../../../node-agent/core/service/dual-active.ts"
 import { setActivation } from "../../../../node-agent/core/service/transitions.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"

@@ -2,8 +2,8 @@
 
 import type { View } from "../../../../node-agent/core/quorum/state.ts"
 import type { ServiceRecord } from "../../../../node-agent/core/replicated/state.ts"
-import { placementOf } from "../../../../node-agent/core/service/coordinator/placement.ts"
 import { reasonText, releasedWords } from "../../../../node-agent/core/service/coordinator/reasons.ts"
+import { placementOf } from "../../../../node-agent/core/service/coordinator/round.ts"
 import type { TicketState } from "../../../../node-agent/core/ticket/state.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { epoch, incarnation, nodeId, serviceName } from "../../../../protocol/units.ts"

@@ -10,7 +10,7 @@ import {
   storeVote,
   voteRecovered,
 } from "../../../../node-agent/core/ticket/site-vote.ts"
-import { answerVoteRequest } from "../../../../node-agent/core/ticket/ticket-lease.ts"
+import { answerVoteRequest } from "../../../../node-agent/core/ticket/vote-requests.ts"
 import { voteDuration } from "../../../../node-agent/core/ticket/votes.ts"
 import { epoch, millis, nodeId, siteId } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"

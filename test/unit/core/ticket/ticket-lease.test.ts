@@ -5,11 +5,8 @@ import { mergeTickets } from "../../../../node-agent/core/recovery/install.ts"
 import { logged } from "../../../../node-agent/core/replicated/messages.ts"
 import { onSiteFrame } from "../../../../node-agent/core/site-frames.ts"
 import type { TicketState } from "../../../../node-agent/core/ticket/state.ts"
-import {
-  answerVoteRequest,
-  driveTickets,
-  wantsToClaim,
-} from "../../../../node-agent/core/ticket/ticket-lease.ts"
+import { driveTickets, wantsToClaim } from "../../../../node-agent/core/ticket/ticket-lease.ts"
+import { answerVoteRequest } from "../../../../node-agent/core/ticket/vote-requests.ts"
 import { countVote } from "../../../../node-agent/core/ticket/votes.ts"
 import { epoch, nodeId, siteId } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"

@@ -2,12 +2,12 @@ import { execSync } from "node:child_process"
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { expect, onTestFinished, test, vi } from "vitest"
-import { savedGateRemedy } from "../../../../node-agent/cli/explain/saved-gate.ts"
 import {
   type FirewallSearch,
   SavedFirewall,
 } from "../../../../node-agent/host/control/firewall/saved-firewall.ts"
 import { watchFirewall } from "../../../../node-agent/host/control/firewall/watch.ts"
+import { savedGateRemedy } from "../../../../node-agent/verdict/advice/saved-gate.ts"
 import { temporaryDirectory } from "../fixtures.ts"
 
 const table = (name: string) => `table ${name} { # progname node\n\tchain input {\n\t}\n}\n`

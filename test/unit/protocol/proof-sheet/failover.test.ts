@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest"
 import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { outlasted } from "../../../../protocol/handover.ts"
-import { type FaultBound, faultBounds } from "../../../../protocol/proof-sheet/failover.ts"
+import { type FaultBound, faultBounds, outcomeText } from "../../../../protocol/proof-sheet/failover.ts"
 import { millis } from "../../../../protocol/units.ts"
 import { accepted, oneSite, type Plain, parse, service, twoSites } from "../../../support/config-builder.ts"
 import { configOf, type LayoutName, selfLease } from "../../../support/layouts.ts"
@@ -16,7 +16,12 @@ function bounds(layout: LayoutName, more: Plain = {}): ReadonlyMap<string, Fault
 function boundsOf(config: ClusterConfig): ReadonlyMap<string, FaultBound> {
   const [first] = config.services
   if (first === undefined) throw new Error("the layout has a service")
-  return new Map(faultBounds(config, first, kinds).map((bound) => [bound.fault, bound]))
+  return new Map(
+    faultBounds(config, first, kinds).map((bound) => [
+      bound.fault,
+      { ...bound, outcome: outcomeText(bound) },
+    ]),
+  )
 }
 
 /** One service that ends itself, without a witness. */

@@ -1,7 +1,9 @@
 /** The verdict that a post carries: never an outdated one, and never at the cost of the post. */
+
 import { expect, it } from "vitest"
 import type { StatusAnswer } from "../../../../../node-agent/host/control/api/local-api.ts"
-import { type Judge, withVerdict } from "../../../../../node-agent/host/control/witness/with-verdict.ts"
+import { withVerdict } from "../../../../../node-agent/host/control/witness/with-verdict.ts"
+import type { Verdict } from "../../../../../node-agent/verdict/verdict.ts"
 import {
   epoch,
   incarnation,
@@ -28,13 +30,13 @@ const answer = {
   age_ms: 500,
   status: { ring: { id: ringKey(ring) }, services: [web] },
 } as unknown as StatusAnswer
-const judging =
-  (faults: readonly string[]): Judge =>
-  () => ({
-    ...{ state: "degraded", services: [], not_running: [], threats: [], site_loss: [], standby_site: [] },
-    faults: faults.map((text) => ({ text, fix: text })),
-    next_failure: { outcome: "survived", text: "survived", details: [] },
-  })
+const judging = (faults: readonly string[]): Verdict => ({
+  kind: "degraded",
+  limits: [],
+  ...{ state: "degraded", services: [], not_running: [], threats: [], site_loss: [], standby_site: [] },
+  faults: faults.map((text) => ({ text, fix: text })),
+  next_failure: { outcome: "survived", text: "survived", details: [] },
+})
 
 it("shortens a verdict to what the witness reads", () => {
   const sent = withVerdict(summary, answer, judging(Array(30).fill("x".repeat(900))), now)

@@ -1,0 +1,62 @@
+/** What the heartbeats of other sites say about taking services over (SPEC S31). */
+
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { SiteId, Ticket } from "../../../../protocol/units.ts"
+import type { SiteMessage } from "../../link/site-messages.ts"
+import { markOf } from "../../ring/marks.ts"
+import type { StandbyReport, Takeover, WitnessPath } from "../../step/standby.ts"
+import { isHeard, siteOf } from "../in-sync-sites.ts"
+import type { TicketsState } from "../state.ts"
+
+/** Positions in another configuration may mean other services, so only the witness is taken from it. */
+export function standbyIn(
+  node: TicketsState,
+  { standby, checksum }: SiteMessage & { readonly kind: "heartbeat" },
+): StandbyReport | undefined {
+  if (!Array.isArray(standby?.services)) return undefined
+  const entries = checksum === markOf(node).checksum ? standby.services : []
+  const services = node.config.services.flatMap(({ name }, position) => {
+    const entry = entries.find(({ of }) => of.includes(position))
+    if (entry === undefined) return []
+    const { of: _, ...takeover } = entry
+    return [[name, takeover] as const]
+  })
+  return { services: new Map(services), witness: standby.witness }
+}
+
+function reportOf(node: TicketsState, site: SiteId): StandbyReport | undefined {
+  return isHeard(node, site) ? node.sites.get(site)?.standby : undefined
+}
+
+/** Unknown if the site is silent, has older agents or another configuration, or has not answered yet. */
+export function takeoverAt(node: TicketsState, { name, nodes }: ServiceConfig, site: SiteId): Takeover {
+  if (!nodes.some((id) => siteOf(node, id) === site))
+    return { readiness: "not-ready", cause: "placement-rule", reason: `no node of ${site} may run it` }
+  const reason = `site ${site} has not confirmed that it could run ${name}`
+  return reportOf(node, site)?.services.get(name) ?? { readiness: "unknown", reason }
+}
+
+export function witnessPathAt(node: TicketsState, site: SiteId): WitnessPath {
+  const reason = `site ${site} has not confirmed that it reaches the witness`
+  return reportOf(node, site)?.witness ?? { state: "unknown", reason }
+}
+
+/** What another site reports about the ticket's services. */
+export function takeoversOfTicket(node: TicketsState, ticket: Ticket, site: SiteId): readonly Takeover[] {
+  return node.config.services.flatMap((each) => (each.ticket === ticket ? takeoverAt(node, each, site) : []))
+}
+
+/** A site that would run none of a ticket's services claims last if another one would try (SPEC S31.4). */
+export function claimsLast(own: readonly Takeover[], others: readonly Takeover[]): boolean {
+  const wouldTry = (takeover: Takeover) => takeover.readiness !== "not-ready" && takeover.node !== undefined
+  return own.every(({ readiness }) => readiness === "not-ready") && others.some(wouldTry)
+}
+
+/** The first of these sites to claim a vacant ticket. They are in the ticket's order of preference. */
+export function firstClaimant(
+  sites: readonly SiteId[],
+  takeoversAt: (site: SiteId) => readonly Takeover[],
+): SiteId | undefined {
+  const all = sites.map(takeoversAt)
+  return sites[all.findIndex((own) => !claimsLast(own, all.flat()))]
+}

@@ -1,0 +1,59 @@
+/** Who holds a ticket, as far as this node knows. For operators only. */
+import { elapsed, type Instant, remaining, type SiteId } from "../../../../protocol/units.ts"
+import { ticketLease } from "../../../../protocol/witness/lease.ts"
+import type { TicketState, TicketsState } from "../state.ts"
+import { holdsTicket, ticketUntil, votesStatus } from "../votes.ts"
+
+export interface TicketStatus {
+  readonly ticket: string
+  readonly held: boolean
+  readonly holder: string | undefined
+  /** Another site's heartbeats say that it holds the ticket. Older agents do not send it. */
+  readonly holder_heard?: boolean
+  /** No site is heard to hold it, and none renews the witness's vote. `holder` is then the last one. */
+  readonly vacant?: boolean
+  readonly epoch: number
+  readonly remaining_ms: number | undefined
+  readonly pledged_to: string | undefined
+  /** While it is held: the sites whose votes are valid. Older agents do not send it. */
+  readonly voters?: readonly string[]
+  /** While it is held: these votes are no majority without the witness's. Not from older agents. */
+  readonly needs_witness?: boolean
+}
+
+export function ticketStatus(node: TicketsState, state: TicketState, now: Instant): TicketStatus {
+  const held = holdsTicket(node, state, now)
+  const lease = node.witness.watches.get(ticketLease(state.ticket))?.lease?.holder
+  const pledged = state.pledge !== undefined && state.pledge.until > now ? state.pledge.site : undefined
+  return {
+    ticket: state.ticket,
+    held,
+    holder: held
+      ? node.self.site
+      : (holderHeard(node, state) ?? pledged ?? (lease?.kind === "site" ? lease.site : undefined)),
+    holder_heard: holderHeard(node, state) !== undefined,
+    ...(!held && isVacant(node, state, now) && { vacant: true }),
+    epoch: held ? state.epoch : state.heardEpoch,
+    remaining_ms: held ? remaining(now, ticketUntil(node, state)) : undefined,
+    ...(held && votesStatus(node, state, now)),
+    pledged_to: pledged,
+  }
+}
+
+/** The site whose heartbeats say that it holds the ticket. */
+export function holderHeard({ sites }: TicketsState, { ticket }: TicketState): SiteId | undefined {
+  return [...sites.values()].find(({ silent, bound }) => !silent && bound.get(ticket)?.held)?.site
+}
+
+/**
+ * The witness names the last holder until another site claims, and a site without the data never does. So
+ * only renewals show that a silent holder is alive. Members that do not post see them on the token.
+ */
+function isVacant(node: TicketsState, state: TicketState, now: Instant): boolean {
+  const { mandateTtl, voiceTtl, wanSilent } = node.config.timings
+  if (holderHeard(node, state) !== undefined) return false
+  // A holder that was cut off needs this long to wake the witness's vote, and this site to see that.
+  if (state.otherSeen !== undefined && elapsed(state.otherSeen, now) < mandateTtl + wanSilent) return false
+  const watch = node.witness.watches.get(ticketLease(state.ticket))
+  return watch === undefined || elapsed(watch.since, now) > (watch.lease?.ttl ?? voiceTtl)
+}

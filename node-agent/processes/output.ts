@@ -1,0 +1,102 @@
+/** Output, failures and exit statuses shared by all commands and processes. */
+import { printable, printableJson } from "../../protocol/printable.ts"
+import type { Result } from "../../protocol/result.ts"
+
+/** Exit statuses of all commands except `status`, which has its own. */
+export const exitStatus = {
+  done: 0,
+  /** The command failed. The message says what to do. */
+  failed: 1,
+  /** Invalid options or configuration. */
+  usage: 2,
+  /** The local agent is unreachable. */
+  unreachable: 3,
+} as const
+
+/** Printed as one line that says what is wrong, where, and what to do. */
+export class CommandFailure extends Error {
+  override readonly name = "CommandFailure"
+  readonly status: number
+
+  constructor(status: number, message: string) {
+    super(message)
+    this.status = status
+  }
+}
+
+/** Prints an error and returns the exit status. */
+export function complain(status: number, message: string): number {
+  process.stderr.write(`quorumbeat: ${printable(message)}\n`)
+  return status
+}
+
+const warnings: string[] = []
+
+/** The warnings that were printed since the last call. */
+export function takeWarnings(): readonly string[] {
+  return warnings.splice(0)
+}
+
+/** Prints a warning about input that is accepted but should be corrected. */
+export function warn(message: string): void {
+  warnings.push(`warning: ${message}`)
+  process.stderr.write(`quorumbeat: warning: ${printable(message)}\n`)
+}
+
+export function usageFailure(message: string): CommandFailure {
+  return new CommandFailure(exitStatus.usage, message)
+}
+
+/** The value, or a failure of the command with the error as its message. */
+export function succeeded<T>(result: Result<T, string>): T {
+  if (result.kind === "error") throw new CommandFailure(exitStatus.failed, result.error)
+  return result.value
+}
+
+let isTextOnStderr = false
+
+/** Where text for people goes, including prompts. */
+export function textOutput(): NodeJS.WriteStream {
+  return isTextOnStderr ? process.stderr : process.stdout
+}
+
+/** Keeps standard output free for a JSON document while `work` runs. */
+export async function withTextOnStderr<T>(work: () => T | Promise<T>): Promise<T> {
+  isTextOnStderr = true
+  try {
+    return await work()
+  } finally {
+    isTextOnStderr = false
+  }
+}
+
+let heldLines: string[] | undefined
+
+export function print(text: string): void {
+  if (heldLines !== undefined) heldLines.push(text)
+  else {
+    if (text.startsWith("warning: ")) warnings.push(text)
+    textOutput().write(`${printable(text)}\n`)
+  }
+}
+
+/** Prints the lines of `work` when it ends, after the headlines for its result. It must ask no questions. */
+export async function withHeadlines<T>(
+  work: () => Promise<T>,
+  headlines: (result: T) => readonly string[],
+): Promise<T> {
+  const lines: string[] = []
+  heldLines = lines
+  try {
+    const result = await work()
+    lines.unshift(...headlines(result))
+    return result
+  } finally {
+    heldLines = undefined
+    for (const line of lines) print(line)
+  }
+}
+
+export function printJson(value: unknown, indent?: number): void {
+  process.stdout.write(`${printableJson(value, indent)}\n`)
+}

@@ -1,0 +1,39 @@
+/** What the status says about the copies of a service's data (SPEC RS37). */
+import type { ReplicaStatus, ReplicationStatus } from "../../core/service/replicas/status.ts"
+
+const flawWords = {
+  "no-data": "no data",
+  "other-database": "different database",
+  "data-lost": "rolled back",
+  "rolled-back": "rolled back",
+}
+
+export function dataWords({ flaw, in_sync, transition }: ReplicaStatus): string {
+  if (flaw !== undefined) return flawWords[flaw]
+  return in_sync ? "in sync" : `may lack writes${transition ? `, ${transition}` : ""}`
+}
+
+export const undetectedWords = {
+  "older-agents": "older agents do not recognise a rollback",
+  "no-marks": "a rollback is not recognised (no high-water mark)",
+}
+
+/** For a service that is down. Undefined unless data is refused, and no present node has all writes. */
+export function adviceForFlaws(
+  name: string,
+  { replicas = [], last_primary }: ReplicationStatus,
+): string | undefined {
+  const good = replicas.filter(({ in_sync, flaw }) => in_sync && flaw === undefined)
+  const isRefused = last_primary !== undefined && replicas.some(({ flaw }) => flaw !== undefined)
+  if (!isRefused || good.some(({ role }) => role !== "away")) return undefined
+  const away = (good.length > 0 ? good : replicas)
+    .filter(({ role }) => role === "away")
+    .map(({ node }) => node)
+  const first =
+    away.length > 0 ? `Bring back ${away.join(" or ")}.` : "Check that the right disks are mounted."
+  const [only, ...more] = replicas.filter(({ role, flaw }) => role !== "away" && flaw !== "no-data")
+  const command = `quorumbeat service accept-loss ${name} ${(more.length === 0 && only?.node) || "NODE"}`
+  return only === undefined
+    ? `${first} If all copies are lost, restore a backup on one node, then run ${command}.`
+    : `${first} To continue without the later writes: ${command}`
+}

@@ -1,0 +1,38 @@
+/** A verdict within the limits of a post to the witness. */
+
+import { lineCharactersMax, linesMax } from "../../protocol/witness/reported-overview.ts"
+import type { ReportedVerdict } from "../../protocol/witness/reported-verdict.ts"
+import type { Verdict } from "./verdict.ts"
+
+export function shortened(verdict: Verdict): ReportedVerdict {
+  const { state, not_running, faults, threats, site_loss, next_failure: next, standby_site } = verdict
+  const problems = [...not_running, ...faults, ...threats, ...site_loss].map(({ text, fix }) => ({
+    text: cut(text),
+    fix: wholeOrNone(fix),
+  }))
+  return {
+    state,
+    problems: firstOf(problems, (text) => ({ text, fix: undefined })),
+    next_failure: {
+      outcome: next.outcome,
+      text: cut(next.text),
+      details: firstOf(next.details.map(cut), String),
+    },
+    standby_site: firstOf(standby_site.map(cut), String),
+  }
+}
+
+/** Half of a command is worse than none. */
+export function wholeOrNone(fix: string | undefined): string | undefined {
+  return fix === undefined || fix.length > lineCharactersMax ? undefined : fix
+}
+
+export function cut(text: string): string {
+  return text.length <= lineCharactersMax ? text : `${text.slice(0, lineCharactersMax - 3)}...`
+}
+
+export function firstOf<Line>(lines: readonly Line[], lineOf: (text: string) => Line): Line[] {
+  if (lines.length <= linesMax) return [...lines]
+  const shown = lines.slice(0, linesMax - 1)
+  return [...shown, lineOf(`${lines.length - shown.length} more in quorumbeat status`)]
+}
