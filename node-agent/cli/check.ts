@@ -1,6 +1,6 @@
 /** `quorumbeat check`: a plugin for Nagios, Icinga and others that use the same interface. */
 
-import { accessSync, constants } from "node:fs"
+import { constants } from "node:fs"
 import { printable } from "../../protocol/printable.ts"
 import { reasonOf } from "../../protocol/result.ts"
 import type { VerdictState } from "../../protocol/verdict.ts"
@@ -10,6 +10,7 @@ import type { ClusterReport } from "../qnetd/host/report.ts"
 import { judge, reasonsOf } from "../verdict/verdict.ts"
 import { agentOption, fetchStatus } from "./agent-client.ts"
 import { command } from "./command-line/parse.ts"
+import { isDenied } from "./command-line/system-errors.ts"
 import { askService, serviceOption, serviceSocketHere } from "./qnetd/status.ts"
 import { judgeVote, type VoteVerdict } from "./qnetd/verdict.ts"
 
@@ -50,23 +51,13 @@ interface Findings {
 /** Never throws, because Nagios gives every exit status a meaning. */
 async function findings(directory: string, qnetdSocket: string | undefined): Promise<Findings> {
   const asked = qnetdSocket === undefined ? "the agent" : "quorumbeat-qnetd"
-  if (!mayAsk(qnetdSocket ?? apiSocketPath(directory)))
+  if (isDenied(qnetdSocket ?? apiSocketPath(directory), constants.R_OK | constants.W_OK))
     return { result: "UNKNOWN", lines: [`this user has no permission to query ${asked}`] }
   try {
     if (qnetdSocket !== undefined) return voteFindings(await askService(qnetdSocket))
     return findingsIn(await fetchStatus(directory))
   } catch (cause) {
     return { result: "CRITICAL", lines: [printable(reasonOf(cause))] }
-  }
-}
-
-/** False only if permission is denied. A missing socket means that no agent is running. */
-function mayAsk(socket: string): boolean {
-  try {
-    accessSync(socket, constants.R_OK | constants.W_OK)
-    return true
-  } catch (cause) {
-    return !(cause instanceof Error && "code" in cause && cause.code === "EACCES")
   }
 }
 

@@ -1,9 +1,9 @@
 /** `quorumbeat guard`: checks the fencing token for programs that cannot check it themselves. */
 
-import { accessSync, constants } from "node:fs"
 import { delimiter, join } from "node:path"
 import { recordEpoch } from "../host/files/epoch.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../processes/output.ts"
+import { CommandFailure, failure, usageFailure } from "../processes/output.ts"
+import { canRun } from "../resources/interpreter.ts"
 import { command } from "./command-line/parse.ts"
 
 /** EX_NOPERM of sysexits(3). */
@@ -32,7 +32,7 @@ written, or COMMAND was not found; 2 usage error.`,
     if (epoch === undefined) throw usageFailure("QUORUMBEAT_EPOCH is not set; see `quorumbeat guard --help`")
     const program = find(name)
     const outcome = recordEpoch(file, epoch)
-    if (outcome.kind === "failed") throw new CommandFailure(exitStatus.failed, outcome.reason)
+    if (outcome.kind === "failed") throw failure(outcome.reason)
     if (outcome.kind === "over")
       throw new CommandFailure(
         staleStatus,
@@ -47,23 +47,12 @@ function find(name: string): string {
   const directories = (process.env.PATH ?? "").split(delimiter)
   const candidates = name.includes("/") ? [name] : directories.map((directory) => join(directory, name))
   const found = candidates.find(canRun)
-  if (found === undefined)
-    throw new CommandFailure(exitStatus.failed, `${name}: not found, or not executable`)
+  if (found === undefined) throw failure(`${name}: not found, or not executable`)
   return found
-}
-
-function canRun(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return true
-  } catch {
-    return false
-  }
 }
 
 /** Replaces this process with the command, so signals and exit status pass through. Does not return. */
 function become(program: string, line: readonly string[]): never {
-  if (process.execve === undefined)
-    throw new CommandFailure(exitStatus.failed, "this Node has no process.execve; use Node 24 or newer")
+  if (process.execve === undefined) throw failure("this Node has no process.execve; use Node 24 or newer")
   return process.execve(program, line, process.env)
 }

@@ -3,12 +3,10 @@ import { reasonOf } from "../../protocol/result.ts"
 import { readBounded } from "../host/files/bounded.ts"
 import { readSecretLine } from "../host/files/key.ts"
 import { decodeLeniently, decodeText } from "../host/files/text.ts"
-import { usageFailure, warn } from "../processes/output.ts"
+import { usageFailure, valid, warn } from "../processes/output.ts"
 
 export function readInput(path: string): string {
-  const text = decodeText(readBytes(path))
-  if (text.kind === "error") throw usageFailure(`${path}: ${text.error}`)
-  return text.value
+  return valid(decodeText(readBytes(path)), path)
 }
 
 /** Also accepts a file that is not UTF-8, with a warning. */
@@ -35,8 +33,7 @@ function readBytes(path: string): Uint8Array {
 
 /** Reads a one-line credential or key from a file that only its owner can read. */
 export function readSecretInput(path: string): string {
-  const secret = readSecretLine(path)
-  if (secret.kind === "error") throw usageFailure(secret.error)
-  if (/[^ -~]/.test(secret.value)) warn(`${path}: contains a non-ASCII character, which is sent as UTF-8`)
-  return secret.value
+  const secret = valid(readSecretLine(path))
+  if (/[^ -~]/.test(secret)) warn(`${path}: contains a non-ASCII character, which is sent as UTF-8`)
+  return secret
 }

@@ -4,7 +4,7 @@
  */
 
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../processes/output.ts"
+import { exitStatus, failure, print, usageFailure } from "../processes/output.ts"
 import type { Outcome, Part, WhatIfOptions } from "../simulation/what-if.ts"
 import { outcomeWords, partName, readPart } from "../simulation/what-if-words.ts"
 import { command } from "./command-line/parse.ts"
@@ -95,7 +95,7 @@ async function printOutcomes(
     try {
       outcome = whatIf(config, fault, { ...options, isSimultaneous: fault === down })
     } catch (cause) {
-      if (cause instanceof NeverActive) throw new CommandFailure(exitStatus.failed, cause.message)
+      if (cause instanceof NeverActive) throw failure(cause.message)
       throw cause
     } finally {
       showProgress("")

@@ -10,8 +10,7 @@ import type { NodeId } from "../../protocol/units.ts"
 import type { CommandResult, LogFields, LogLevel } from "../core/step/effects.ts"
 import type { StartHold } from "../core/step/start-hold.ts"
 import { ownershipOf, storeMachine } from "./files/machine.ts"
-import { type MachineIdentity, readMachineIdentity } from "./kernel/machine-identity.ts"
-import { readBootId } from "./trace.ts"
+import { bootId, type MachineIdentity, readMachineIdentity } from "./kernel/machine-identity.ts"
 
 export interface StartGuardOptions {
   readonly stateDirectory: string
@@ -89,7 +88,7 @@ export class StartGuard {
     const isThere = addresses.some(hasAddress)
     try {
       // Containers share their host's boot id.
-      const boot = `${readBootId()} ${readlinkSync("/proc/self/ns/net")}\n`
+      const boot = `${bootId()} ${readlinkSync("/proc/self/ns/net")}\n`
       if (isThere) writeFileSync(path, boot, { mode: 0o600 })
       return isThere || readFileSync(path, "utf8") === boot
     } catch {

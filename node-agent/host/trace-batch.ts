@@ -6,6 +6,7 @@
  * right after it gives up a right, its trace therefore shows that.
  */
 import type { NodeEffect } from "../core/step/effects.ts"
+import { isRoutine } from "./flight/step-log.ts"
 
 /** Maximum time in ms that a line is buffered. */
 export const traceDelay = 25
@@ -26,7 +27,7 @@ export class TraceBatch {
   add(lines: readonly string[], effects: readonly NodeEffect[]): void {
     this.#waiting.push(...lines)
     for (const line of lines) this.#characters += line.length
-    if (this.#characters > charactersMax || !effects.every(keepsAll)) this.flush()
+    if (this.#characters > charactersMax || !effects.every(isRoutine)) this.flush()
     else this.#timer ??= setTimeout(() => this.flush(), traceDelay)
   }
 
@@ -37,8 +38,4 @@ export class TraceBatch {
     this.#waiting = []
     this.#characters = 0
   }
-}
-
-function keepsAll(effect: NodeEffect): boolean {
-  return effect.kind === "send" || (effect.kind === "write-lease" && effect.deadline !== undefined)
 }

@@ -10,7 +10,7 @@ import { findTables } from "../host/kernel/gate/tables.ts"
 import { restoreMark, unmarkedHoldersOf } from "../host/kernel/interface.ts"
 import { attempt, loadNative, type Native } from "../host/kernel/native.ts"
 import { directoriesIn, recordGate } from "./gate-watcher.ts"
-import { CommandFailure, exitStatus, print } from "./output.ts"
+import { exitStatus, failure, print } from "./output.ts"
 
 /** In ms. A gate that stays open for longer is taken to be renewed by another agent. */
 const closingTimeout = 30_000
@@ -31,10 +31,7 @@ export async function afterStop(parameters: readonly string[]): Promise<number> 
   const unmarked = unmarkedCopies(native.value, directories.state)
   if (addresses.list.length + unmarked.length === 0) return status
   if (await hasAgent(native.value))
-    throw new CommandFailure(
-      exitStatus.failed,
-      "an agent is running on this machine, so its virtual IPs stay",
-    )
+    throw failure("an agent is running on this machine, so its virtual IPs stay")
   for (const { holder, address } of unmarked) attempt(() => restoreMark(native.value, holder, address))
   addresses.inherit([])
   addresses.remove()
@@ -57,7 +54,7 @@ function unmarkedCopies(native: Native, stateDirectory: string) {
 async function hasAgent(native: Native): Promise<boolean> {
   for (let waited = 0; waited < closingTimeout; waited += pollInterval) {
     const found = findTables(native)
-    if (typeof found === "string") throw new CommandFailure(exitStatus.failed, found)
+    if (typeof found === "string") throw failure(found)
     if (found.isOwned || !found.isOpen) return found.isOwned
     await sleep(pollInterval)
   }

@@ -43,14 +43,23 @@ export function warn(message: string): void {
   process.stderr.write(`quorumbeat: warning: ${printable(message)}\n`)
 }
 
+export function failure(message: string): CommandFailure {
+  return new CommandFailure(exitStatus.failed, message)
+}
+
 export function usageFailure(message: string): CommandFailure {
   return new CommandFailure(exitStatus.usage, message)
 }
 
-/** The value, or a failure of the command with the error as its message. */
-export function succeeded<T>(result: Result<T, string>): T {
-  if (result.kind === "error") throw new CommandFailure(exitStatus.failed, result.error)
-  return result.value
+/** The value, or a failure of the command with the error as its message, after `subject` if there is one. */
+export function succeeded<T>(result: Result<T, string>, subject?: string, fail = failure): T {
+  if (result.kind === "ok") return result.value
+  throw fail(subject === undefined ? result.error : `${subject}: ${result.error}`)
+}
+
+/** Like `succeeded`, for input: an error has the exit status for invalid options or configuration. */
+export function valid<T>(result: Result<T, string>, subject?: string): T {
+  return succeeded(result, subject, usageFailure)
 }
 
 let isTextOnStderr = false

@@ -10,9 +10,9 @@ import type { Obstacle } from "../core/step/obstacle.ts"
 import { isRenewed, leaseFilePath, renewalTimeout, rightUntil } from "../host/files/lease.ts"
 import { monotonicNow } from "../host/kernel/clock.ts"
 import type { NetworkInterface } from "../host/kernel/interface.ts"
+import { bootId } from "../host/kernel/machine-identity.ts"
 import { withCheckLimits } from "../host/programs/bounds.ts"
 import {
-  bootId,
   late,
   type OperationRecord,
   operationsDirectory,

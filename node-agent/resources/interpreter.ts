@@ -2,8 +2,9 @@
  * Finds the interpreter of a script. If it is missing, the kernel returns the same error as for a missing
  * script.
  */
-import { accessSync, closeSync, constants, openSync, readSync } from "node:fs"
+import { closeSync, constants, openSync, readSync } from "node:fs"
 import { delimiter, join } from "node:path"
+import { canAccess } from "../host/kernel/optional-files.ts"
 
 /** Returns the problem if the `#!` line of a program names an interpreter that cannot be run. */
 export function interpreterProblem(program: string): string | undefined {
@@ -18,12 +19,7 @@ export function interpreterProblem(program: string): string | undefined {
 }
 
 export function canRun(program: string): boolean {
-  try {
-    accessSync(program, constants.X_OK)
-    return true
-  } catch {
-    return false
-  }
+  return canAccess(program, constants.X_OK)
 }
 
 function isOnPath(name: string): boolean {

@@ -4,6 +4,7 @@
  * cluster's own configuration (SPEC W14).
  */
 import * as v from "valibot"
+import { parseJson } from "../../protocol/json.ts"
 import { listOf } from "../../protocol/list.ts"
 import { err, ok, type Result } from "../../protocol/result.ts"
 import type { Millis, NodeId, SiteId } from "../../protocol/units.ts"
@@ -83,12 +84,8 @@ export interface ConfigurationError {
 
 /** Reads a configuration that an operator sent or that was stored. Never throws. */
 export function parseConfiguration(text: string): Result<WitnessConfiguration, ConfigurationError> {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    return err({ kind: "malformed", detail: "not valid JSON" })
-  }
+  const value = parseJson(text)
+  if (value === undefined) return err({ kind: "malformed", detail: "not valid JSON" })
   const parsed = v.safeParse(configurationSchema, value, { abortEarly: true })
   if (!parsed.success) {
     const [issue] = parsed.issues

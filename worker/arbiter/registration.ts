@@ -4,6 +4,7 @@
  * that do not know the new version (W14). Pure.
  */
 
+import { parseJson } from "../../protocol/json.ts"
 import { sameRing } from "../../protocol/units.ts"
 import { parseEnvelope } from "../../protocol/witness/envelope.ts"
 import { quorumLease } from "../../protocol/witness/lease.ts"
@@ -68,13 +69,8 @@ function merged(
 }
 
 function objectOf(text: string): object | undefined {
-  try {
-    const value: unknown = JSON.parse(text)
-    return typeof value === "object" && value !== null ? value : undefined
-  } catch {
-    // Not JSON. Nothing is registered, and the reply shows the old version.
-    return undefined
-  }
+  const value = parseJson(text)
+  return typeof value === "object" && value !== null ? value : undefined
 }
 
 /**

@@ -6,6 +6,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import type { AlertTables } from "../alert-service/tables.ts"
 import { waitAtMost } from "../common/background.ts"
+import { dayMs } from "./meter.ts"
 
 export interface NodeKey {
   readonly node: number
@@ -20,7 +21,6 @@ export interface Access {
 }
 
 const setting = "access_sent"
-const dayMs = 86_400_000
 /** A slow registry must not delay a vote. */
 const patienceMs = 100
 

@@ -5,6 +5,7 @@
 
 import { readFileSync } from "node:fs"
 import type { GenericSchema, InferOutput } from "valibot"
+import { parseJson } from "../../../protocol/json.ts"
 import { printable, withOneLineTexts } from "../../../protocol/printable.ts"
 import { answers, checkAnswer } from "../../host/witness/answers.ts"
 import { type ApiCall, askWitness, refusalOf, type WitnessAccess } from "../../host/witness/api.ts"
@@ -113,21 +114,11 @@ async function ask<Answer>(
   prefix = "",
 ): Promise<Answer> {
   const failure = (reason: string) => new CommandFailure(exitStatus.failed, prefix + reason)
-  const answer = await askWitness(api, call)
-  if (answer.kind === "error") throw failure(answer.error)
-  const { isOk, status, text } = answer.value
-  const body = parsed(text)
+  const { isOk, status, text } = succeeded(await askWitness(api, call))
+  const body = parseJson<{ readonly error?: { readonly reason?: string } }>(text) ?? undefined
   if (isOk && body !== undefined) return succeeded(checkAnswer(schema, body))
   if (body?.error?.reason !== "not-found") throw failure(refusalOf(status, text))
   throw failure("the witness is older than 0.3.0; upgrade it, or apply a file with the rules")
-}
-
-function parsed(text: string): { readonly error?: { readonly reason?: string } } | undefined {
-  try {
-    return JSON.parse(text) ?? undefined
-  } catch {
-    return undefined
-  }
 }
 
 function linesOf({ name, kind, change, routed, warnings }: Added): readonly string[] {

@@ -5,7 +5,7 @@ import { printableJson, withOneLineTexts } from "../../../protocol/printable.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { type ApiCall, callWitness, type WitnessApi } from "../../host/witness/api.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, usageFailure } from "../../processes/output.ts"
 import {
   action,
   type Description,
@@ -169,8 +169,7 @@ function request<Answer, const Described extends Options, const Names extends re
       const api = await findWitnessHere(values as Values<typeof witnessOptions>)
       const answer = await ask(api, words, values as Values<Described>)
       // Only errors in rules have line numbers, and for those the first word is the rules file.
-      if (answer.kind === "error")
-        throw new CommandFailure(exitStatus.failed, withFileName(answer.error, words[0] ?? ""))
+      if (answer.kind === "error") throw failure(withFileName(answer.error, words[0] ?? ""))
       const { value } = answer
       if (Object(value).replayed?.length === 0) noteChange(false)
       show(value, () => (text === undefined ? printableJson(value, 2) : text(withOneLineTexts(value))))
@@ -205,8 +204,7 @@ async function applyRules(api: WitnessApi, text: string, { yes }: { readonly yes
   const checked = await checkRules(api, text)
   if (checked.kind === "error") return checked
   if (checked.value.receivers.length > 0) return putRules(api, text)
-  throw new CommandFailure(
-    exitStatus.failed,
+  throw failure(
     "the file has no [[receiver]], so nobody would be notified of anything; nothing was changed. " +
       "If this is what you want, add --yes",
   )

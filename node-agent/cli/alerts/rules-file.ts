@@ -5,7 +5,7 @@ import { err, ok, type Result } from "../../../protocol/result.ts"
 import { answers } from "../../host/witness/answers.ts"
 import { askWitness, callWitness, readWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { readAlertFile, rulesBytesMax } from "../../paging/page.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { failure } from "../../processes/output.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { readInputLeniently } from "../input.ts"
 
@@ -13,10 +13,7 @@ export function readRulesFile(path: string): string {
   const text = readInputLeniently(path)
   const bytes = Buffer.byteLength(text)
   if (bytes <= rulesBytesMax) return text
-  throw new CommandFailure(
-    exitStatus.failed,
-    `${path}: found ${bytes} bytes, expected at most ${rulesBytesMax} for alert rules`,
-  )
+  throw failure(`${path}: found ${bytes} bytes, expected at most ${rulesBytesMax} for alert rules`)
 }
 
 /** Asks whether the witness would accept the rules. */

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs"
 import { reasonOf } from "../../../protocol/result.ts"
 import { type FlightRecord, parseFlightRecord } from "../../host/flight/record.ts"
 import { replay } from "../../host/flight/replay.ts"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { exitStatus, failure, print, succeeded } from "../../processes/output.ts"
 import { agentOption, keepRecordAt } from "../agent-client.ts"
 import { action, type Description } from "../command-line/description.ts"
 import { command } from "../command-line/parse.ts"
@@ -62,7 +62,7 @@ function report(file: string, record: FlightRecord): number {
       `${file}: ${steps} steps replayed, with different effects`,
       ...differenceLines(differences),
     ]
-    throw new CommandFailure(exitStatus.failed, lines.join("\n"))
+    throw failure(lines.join("\n"))
   }
   print(`${steps} steps replayed, with the same effects`)
   return exitStatus.done
@@ -73,9 +73,7 @@ function readRecord(file: string): FlightRecord {
   try {
     bytes = readFileSync(file)
   } catch (cause) {
-    throw new CommandFailure(exitStatus.failed, reasonOf(cause))
+    throw failure(reasonOf(cause))
   }
-  const record = parseFlightRecord(bytes)
-  if (record.kind === "error") throw new CommandFailure(exitStatus.failed, `${file}: ${record.error}`)
-  return record.value
+  return succeeded(parseFlightRecord(bytes), file)
 }

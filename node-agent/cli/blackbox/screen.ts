@@ -5,8 +5,9 @@ import { oneLine } from "../../../protocol/printable.ts"
 import type { NodeState } from "../../core/state.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import type { NodeEvent } from "../../core/step/events.ts"
-import type { FlightRecord, RecordStep } from "../../host/flight/record.ts"
+import type { FlightRecord } from "../../host/flight/record.ts"
 import type { Difference } from "../../host/flight/replay.ts"
+import type { LoggedStep } from "../../host/flight/step-log.ts"
 
 /** Offset of the sender in a datagram's clear header. */
 const senderOffset = 12
@@ -50,7 +51,7 @@ function namesOf(state: NodeState): ReadonlyMap<number, string> {
   return new Map(state.config.nodes.map(({ id, name }) => [id, name]))
 }
 
-function stepLines(step: RecordStep, at: number, names: ReadonlyMap<number, string>): readonly string[] {
+function stepLines(step: LoggedStep, at: number, names: ReadonlyMap<number, string>): readonly string[] {
   const sealed = [...step.sealed]
   const time = at.toFixed(3).padStart(12)
   return [
@@ -59,7 +60,7 @@ function stepLines(step: RecordStep, at: number, names: ReadonlyMap<number, stri
   ]
 }
 
-function eventWords({ event, opened }: RecordStep, names: ReadonlyMap<number, string>): string {
+function eventWords({ event, opened }: LoggedStep, names: ReadonlyMap<number, string>): string {
   if (event.kind !== "datagram-received") return words(event)
   const from = nameAt(event.bytes, senderOffset, names)
   const body = opened.findLast((each) => each !== undefined)

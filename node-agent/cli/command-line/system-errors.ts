@@ -2,7 +2,7 @@
 import { accessSync, constants, existsSync } from "node:fs"
 import { dirname, resolve } from "node:path"
 import { codeOf } from "../../../protocol/result.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { CommandFailure, failure } from "../../processes/output.ts"
 
 export const needsRoot = "this command needs root: run it with sudo"
 
@@ -34,7 +34,7 @@ export function failureOf(cause: unknown): CommandFailure | undefined {
   if (!(cause instanceof Error)) return undefined
   // A wait that a signal has ended carries the failure of `uninterrupted`.
   if (cause.name === "AbortError" && cause.cause instanceof CommandFailure) return cause.cause
-  return "syscall" in cause ? new CommandFailure(exitStatus.failed, cause.message) : undefined
+  return "syscall" in cause ? failure(cause.message) : undefined
 }
 
 /** Whether the path is closed to this user, but would be open to root. */
@@ -55,7 +55,6 @@ export function requireWritable(...directories: readonly string[]): void {
   for (const directory of directories) {
     let existing = resolve(directory)
     while (!existsSync(existing)) existing = dirname(existing)
-    if (isDenied(existing, constants.W_OK))
-      throw new CommandFailure(exitStatus.failed, `${existing}: permission denied; ${needsRoot}`)
+    if (isDenied(existing, constants.W_OK)) throw failure(`${existing}: permission denied; ${needsRoot}`)
   }
 }

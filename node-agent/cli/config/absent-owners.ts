@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ServiceName } from "../../../protocol/units.ts"
 import type { UnprovedStop } from "../../host/control/messages.ts"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { failure, print } from "../../processes/output.ts"
 import { fetchStatus } from "../agent-client.ts"
 
 /** Time in ms for the status to reflect the last command. */
@@ -21,8 +21,7 @@ export async function refuseAbsentOwners(
     const { unproved_stops = [] } = await fetchStatus(runtimeDirectory, "often")
     const open = unproved_stops.filter(({ service }) => services.some((name) => name === service))
     if (open.length === 0) return
-    if (performance.now() > deadline)
-      throw new CommandFailure(exitStatus.failed, open.map(obstacle).join("\n"))
+    if (performance.now() > deadline) throw failure(open.map(obstacle).join("\n"))
     await sleep(200)
   }
 }

@@ -7,7 +7,7 @@ import type { ClusterConfig, NextStep } from "../../../protocol/configuration/cl
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
 import { documentOf, readDocument } from "../../host/files/configuration-document.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { CommandFailure, failure, print } from "../../processes/output.ts"
 import { uninterrupted } from "../interruption.ts"
 import { nameBlocked } from "./absent-owners.ts"
 import { orderWithStops, readNote, removeNote, startNoted, writeNote } from "./older-agents.ts"
@@ -115,8 +115,7 @@ async function inTurn(
 }
 
 function orderedElsewhere({ from, to, change }: Step): CommandFailure {
-  return new CommandFailure(
-    exitStatus.failed,
+  return failure(
     `version ${from.version} is active, and a node of site ${change.site} must apply the next step: ` +
       `repeat the command there, with version = ${to.version} in the file`,
   )

@@ -13,7 +13,7 @@ import type { NodeStatus } from "../../core/status.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
 import { clusterFactsIn } from "../../preview/cluster-model.ts"
-import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../processes/output.ts"
+import { exitStatus, failure, print, usageFailure, warn } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { noteChange, noteFields, noteWarnings } from "../command-line/outcome.ts"
@@ -98,12 +98,9 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const { runtimeDirectory, file, text } = change
   const read = readConfigText(text, sha256Hex)
   if (read.kind === "error")
-    throw new CommandFailure(
-      exitStatus.usage,
-      withPartialAdvice(formatConfigErrors(file, read.error)).join("\n"),
-    )
+    throw usageFailure(withPartialAdvice(formatConfigErrors(file, read.error)).join("\n"))
   const tooLong = tooLongToApply(text)
-  if (tooLong !== undefined) throw new CommandFailure(exitStatus.failed, tooLong)
+  if (tooLong !== undefined) throw failure(tooLong)
   const active = await fetchConfiguration(runtimeDirectory)
   let { destroyed = [] } = consent
   const unknown = destroyed.find((site) => !active.sites.some(({ name }) => name === site))
@@ -125,7 +122,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   noteFields({ differs: steps.length > 0 || noted.length > 0 })
   if (steps.length === 0) {
     const same = `no differences from the active configuration, version ${active.version}`
-    if (noted.length === 0 && !change.mayBeSame) throw new CommandFailure(exitStatus.failed, same)
+    if (noted.length === 0 && !change.mayBeSame) throw failure(same)
     print(same)
     if (noted.length === 0) return exitStatus.done
   }
@@ -158,8 +155,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   if (outlook.changes.length > 0 && next.witness !== undefined && status.witness?.state === "unreachable")
     print("next failure: this assumes that the witness answers, which it does not now")
   if (dead.length > 0 && change.mayBeSame && !consent.force)
-    throw new CommandFailure(
-      exitStatus.failed,
+    throw failure(
       `nothing was changed, because no node could run ${dead.join(", ")}. Fix that, or add --force`,
     )
   await refuseToStart(steps, runtimeDirectory, { destroyed, noted })
@@ -167,8 +163,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   await refuseAbsentOwners(runtimeDirectory, stopping)
   const duplicates = await refuseUsedAddresses(active, read.value, runtimeDirectory)
   if (duplicates.length > 0 && change.mayBeSame && !consent.force)
-    throw new CommandFailure(
-      exitStatus.failed,
+    throw failure(
       `nothing was changed, because ${duplicates.join(", and ")}. Choose an unused address, or add --force`,
     )
   if (read.value.profile === "energy" && active.profile !== "energy") await checkRealTime(runtimeDirectory)
@@ -243,8 +238,7 @@ function planWithout(site: SiteId, { services, timings }: ClusterConfig): string
 async function checkRealTime(runtimeDirectory: string): Promise<void> {
   const missing = await withoutRealTime(runtimeDirectory)
   if (missing.length === 0) return
-  throw new CommandFailure(
-    exitStatus.failed,
+  throw failure(
     `the energy profile needs real-time scheduling on every node: ${missing.join("; ")}. ` +
       "Start these agents as root, with the packaged systemd unit, and repeat the command",
   )
@@ -261,8 +255,7 @@ async function checkFast(next: ClusterConfig, runtimeDirectory: string): Promise
         )
   const missing = await unfitForFast(runtimeDirectory)
   if (missing.length > 0)
-    throw new CommandFailure(
-      exitStatus.failed,
+    throw failure(
       `nothing was changed, because not every node can run the profile fast: ${missing.join("; ")}`,
     )
 }
@@ -279,7 +272,7 @@ async function showStep(
   const { from, to, change } = step
   print(`cluster ${from.name}: version ${from.version} -> ${to.version}`)
   for (const line of changeLines(from, to, change)) print(line)
-  if (change.refusals.length > 0) throw new CommandFailure(exitStatus.failed, change.refusals.join("\n"))
+  if (change.refusals.length > 0) throw failure(change.refusals.join("\n"))
   for (const line of newWarnings(from, to)) print(line)
   const stopping = stoppable(step, destroyed)
   for (const name of await wantedOf(runtimeDirectory, stopping)) print(planFor(name, step, dead, status))
@@ -321,8 +314,7 @@ async function refuseToStart(
   const wanted = await wantedOf(runtimeDirectory, removed)
   const [stopped] = removed.filter((name) => !wanted.includes(name) && !noted.includes(name))
   if (stopped !== undefined)
-    throw new CommandFailure(
-      exitStatus.failed,
+    throw failure(
       `service ${stopped} is stopped, and the change would start it: start it first, or remove it from the file`,
     )
 }

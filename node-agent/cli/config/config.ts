@@ -5,7 +5,7 @@ import { reasonOf } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, print, succeeded, usageFailure } from "../../processes/output.ts"
 import { agentOption, fetchConfigurationText } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -101,9 +101,8 @@ async function switchWanProfile(name: string, runtimeDirectory: string, yes: boo
     return exitStatus.done
   }
   const next = withVersion(edited, active.version + 1)
-  const read = readEditedText(next)
-  if (read.kind === "error") throw new CommandFailure(exitStatus.failed, read.error)
-  for (const line of betweenSitesLines(read.value, true)) print(line)
+  const read = succeeded(readEditedText(next))
+  for (const line of betweenSitesLines(read, true)) print(line)
   return applyText({ text: next, file: defaultPaths.config, runtimeDirectory }, { yes })
 }
 
@@ -113,7 +112,7 @@ async function fetchTo(file: string, runtimeDirectory: string): Promise<number> 
     noteChange(!hasText(file, text))
     replaceFileNow(file, text, { mode: 0o644, survives: "replacement" })
   } catch (cause) {
-    throw new CommandFailure(exitStatus.failed, `${file}: ${reasonOf(cause)}`)
+    throw failure(`${file}: ${reasonOf(cause)}`)
   }
   print(`wrote the configuration of the running cluster to ${file}`)
   return exitStatus.done

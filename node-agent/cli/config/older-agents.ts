@@ -3,14 +3,15 @@
  * command stops and starts the services as an operator would. It defers signals in between, and stores a note
  * from which the same command can resume after it was killed.
  */
-import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import { type ServiceName, serviceName } from "../../../protocol/units.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
+import { readOptional } from "../../host/kernel/optional-files.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { CommandFailure, failure, print } from "../../processes/output.ts"
 import { commandAgent, Refusal } from "../agent-client.ts"
 import { refuseAbsentOwners } from "./absent-owners.ts"
 import { awaitQuorum, freshStatus, type Order, orderStep } from "./ordering.ts"
@@ -34,13 +35,8 @@ const notePath = (runtimeDirectory: string): string => join(runtimeDirectory, "u
 
 /** The note left by an earlier command that applied the file with this checksum. */
 export function readNote(runtimeDirectory: string, checksum: string): Note | undefined {
-  try {
-    const note = v.parse(noteSchema, JSON.parse(readFileSync(notePath(runtimeDirectory), "utf8")))
-    return note.checksum === checksum ? note : undefined
-  } catch {
-    // The note is missing or invalid, so there is nothing to resume.
-    return undefined
-  }
+  const note = parseJsonAs(noteSchema, readOptional(notePath(runtimeDirectory)))
+  return note?.checksum === checksum ? note : undefined
 }
 
 export function writeNote(runtimeDirectory: string, note: Note): void {
@@ -136,8 +132,4 @@ async function start(runtimeDirectory: string, service: ServiceName): Promise<vo
       await sleep(500)
     }
   })
-}
-
-function failure(message: string): CommandFailure {
-  return new CommandFailure(exitStatus.failed, message)
 }

@@ -5,7 +5,7 @@ import type { SiteId } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { documentOf } from "../../host/files/configuration-document.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, failure, print } from "../../processes/output.ts"
 import { afterOtherChange, askCore, fetchStatus, Refusal } from "../agent-client.ts"
 import type { Step } from "./steps.ts"
 
@@ -91,7 +91,7 @@ async function untilActive({ step, runtimeDirectory }: Order, before: NodeStatus
     )
     if (abandoned === undefined && status.configuration.changing !== undefined) continue
     const reason = abandoned?.detail ?? "the agent has restarted"
-    throw new CommandFailure(exitStatus.failed, `version ${step.to.version} is not active: ${reason}`)
+    throw failure(`version ${step.to.version} is not active: ${reason}`)
   }
 }
 
@@ -109,10 +109,7 @@ export async function awaitStep({ step, runtimeDirectory, timeout }: Order): Pro
 function announceActive({ to }: Step, { configuration: { version, checksum } }: NodeStatus): boolean {
   if (version < to.version) return false
   if (version === to.version && checksum !== to.checksum)
-    throw new CommandFailure(
-      exitStatus.failed,
-      `another change was applied first, as version ${version}; ${afterOtherChange}`,
-    )
+    throw failure(`another change was applied first, as version ${version}; ${afterOtherChange}`)
   print(`configuration version ${to.version} is active`)
   return true
 }

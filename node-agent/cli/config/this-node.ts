@@ -5,7 +5,7 @@ import { hostname } from "node:os"
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { loadConfigFile } from "../../host/files/toml-file.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../../processes/output.ts"
+import { usageFailure } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { isDenied, needsRoot } from "../command-line/system-errors.ts"
 
@@ -26,13 +26,13 @@ export function readConfiguration(
   const config = loadConfigFile(path)
   if (config.kind === "ok") return config.value
   const advice = isDenied(path, constants.R_OK) ? `; ${needsRoot}` : ""
-  throw new CommandFailure(exitStatus.usage, `${advise(config.error).join("\n")}${advice}`)
+  throw usageFailure(`${advise(config.error).join("\n")}${advice}`)
 }
 
 /** A new cluster is refused for hazards that are only warnings in an existing one (SPEC C20). */
 export function refuseHazards(config: ClusterConfig): void {
   const refusals = hazardRefusals(undefined, config, kinds)
-  if (refusals.length > 0) throw new CommandFailure(exitStatus.usage, refusals.join("\n"))
+  if (refusals.length > 0) throw usageFailure(refusals.join("\n"))
 }
 
 /** Host names may be fully qualified and are case-insensitive. */

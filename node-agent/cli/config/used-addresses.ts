@@ -9,7 +9,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { ok, type Result } from "../../../protocol/result.ts"
 import { conflictsHere, type VirtualIp } from "../../host/kernel/machine-addresses.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { failure, print } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { askNode } from "../questions.ts"
@@ -70,7 +70,7 @@ export async function refuseDuplicates(
   await refuseNodeAddresses(active, next, runtimeDirectory)
   const verdict = `${service} was not added, because ${duplicates.join(", and ")}`
   const advice = "Choose an unused address. To take this one over, add --force, and then remove it there."
-  throw new CommandFailure(exitStatus.failed, `${verdict}\n${advice}`)
+  throw failure(`${verdict}\n${advice}`)
 }
 
 /** For a machine that is about to become a node with these virtual IPs. */
@@ -107,5 +107,5 @@ function refuseConflicts(answers: readonly (readonly [node: string, Conflicts])[
   }
   if (refusals.length === 0) return
   const advice = "a virtual IP must be unused: choose another one, or first remove the address there [C22]"
-  throw new CommandFailure(exitStatus.failed, [...refusals, advice].join("\n"))
+  throw failure([...refusals, advice].join("\n"))
 }

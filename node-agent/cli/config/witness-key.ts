@@ -3,7 +3,7 @@ import { changesWitnessKey, urlAt } from "../../../protocol/configuration/change
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { fetchWitnessKeys, type KeysOfWitness } from "../../host/witness/keys.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { CommandFailure, failure } from "../../processes/output.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { trustAuthority } from "../witness/authority.ts"
 import type { Step } from "./steps.ts"
@@ -13,7 +13,7 @@ export async function witnessKeysOf(config: ClusterConfig, site: string): Promis
   trustAuthority(undefined)
   const keys = await fetchWitnessKeys(urlAt(config, siteId(site)), config.witness?.publicKey)
   if (keys.kind === "ok") return keys.value
-  throw new CommandFailure(exitStatus.failed, keys.error)
+  throw failure(keys.error)
 }
 
 /** With a wrong key, the cluster would reject every reply from its witness. */
@@ -27,8 +27,7 @@ export async function refuseForeignKey({ from, to }: Step, runtimeDirectory: str
     throw new CommandFailure(cause.status, `${cause.message}\n${advice}`)
   })
   if (!keys.includes(next))
-    throw new CommandFailure(
-      exitStatus.failed,
+    throw failure(
       `the witness does not have the key ${next}, only ${keys.join(" and ")}: ` +
         "quorumbeat key rotate-witness selects the right one [LC20]",
     )

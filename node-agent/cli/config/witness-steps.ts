@@ -10,7 +10,7 @@ import { siteLayout } from "../../../protocol/configuration/votes.ts"
 import type { SiteId } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { downNodes } from "../../preview/site-model.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { failure } from "../../processes/output.ts"
 import { withoutWitness, withVotes } from "./text/cluster-text.ts"
 
 /**
@@ -55,8 +55,7 @@ export function refuseMinorities({ sites, nodes }: ClusterConfig, status: Pick<N
     return 2 * votesOf(absent) < votesOf(all) ? [] : absent.map((node) => node.name)
   })
   if (missing.length > 0)
-    throw new CommandFailure(
-      exitStatus.failed,
+    throw failure(
       "nothing was changed, because every site needs a majority without the witness to replace it: start " +
         `${missing.join(", ")}, or replace a lost machine with quorumbeat invite --replace NODE`,
     )

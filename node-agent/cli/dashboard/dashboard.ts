@@ -8,7 +8,7 @@ import { formatUdpAddress, parseUdpAddress } from "../../../protocol/configurati
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../processes/output.ts"
+import { exitStatus, failure, print, usageFailure, warn } from "../../processes/output.ts"
 import { agentOption, fetchConfiguration } from "../agent-client.ts"
 import { command } from "../command-line/parse.ts"
 import { operatorName } from "../operator/name.ts"
@@ -90,9 +90,7 @@ function assetsDirectory(): string {
 
 function listen(server: Server, { host, port }: UdpAddress): Promise<void> {
   return new Promise((resolve, reject) => {
-    server.once("error", (cause) =>
-      reject(new CommandFailure(exitStatus.failed, `${host}:${port} cannot be used: ${cause.message}`)),
-    )
+    server.once("error", (cause) => reject(failure(`${host}:${port} cannot be used: ${cause.message}`)))
     server.listen(port, host, resolve)
   })
 }

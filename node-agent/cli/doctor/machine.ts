@@ -6,17 +6,7 @@
 
 import { execFile } from "node:child_process"
 import { lookup } from "node:dns/promises"
-import {
-  closeSync,
-  fsyncSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  realpathSync,
-  rmSync,
-  statfsSync,
-  writeSync,
-} from "node:fs"
+import { closeSync, fsyncSync, openSync, realpathSync, rmSync, statfsSync, writeSync } from "node:fs"
 import { networkInterfaces } from "node:os"
 import { join } from "node:path"
 import { promisify } from "node:util"
@@ -28,6 +18,7 @@ import { type FirewallSearch, SavedFirewall } from "../../host/control/firewall/
 import { ownProgram } from "../../host/control/start.ts"
 import { type ClockHealth, readClockHealth } from "../../host/control/time-sync.ts"
 import { http } from "../../host/http/node-http.ts"
+import { listOptional, readOptional } from "../../host/kernel/optional-files.ts"
 import { countReceivers } from "../../host/witness/receivers.ts"
 import { packagedWorkerd, tryWorkerd, type WorkerdTrial } from "../../host/witness/workerd.ts"
 import type { GateTest } from "../../processes/gate-test.ts"
@@ -100,23 +91,11 @@ export function machineAt(
   runtimeDirectory: string = defaultPaths.runtime,
 ): Machine {
   let probed: Promise<readonly ProbedPath[]> | undefined
-  const read = (path: string): string | undefined => {
-    try {
-      return readFileSync(join(root, path), "utf8").replace(/\n$/, "")
-    } catch {
-      return undefined
-    }
-  }
+  const read = (path: string): string | undefined => readOptional(join(root, path))?.replace(/\n$/, "")
   return {
     ...known,
     read,
-    list: (path) => {
-      try {
-        return readdirSync(join(root, path)).toSorted()
-      } catch {
-        return []
-      }
-    },
+    list: (path) => listOptional(join(root, path)).toSorted(),
     ask: async (program, ...parameters) => {
       const env = { PATH: `${process.env.PATH ?? ""}:/usr/sbin:/usr/bin:/sbin:/bin`, LC_ALL: "C" }
       const options = { timeout: answerTimeout, env, maxBuffer: 1 << 26 }

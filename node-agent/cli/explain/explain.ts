@@ -3,7 +3,7 @@
 import { nearest } from "../../../protocol/configuration/errors.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { catalogue } from "../../../protocol/events/catalogue.ts"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, failure, print } from "../../processes/output.ts"
 import { wordOf } from "../../verdict/advice/advice.ts"
 import { dropped, type Explanation, nothing, unable } from "../../verdict/advice/reasons.ts"
 import { claims, refusals, witness } from "../../verdict/advice/witness-reasons.ts"
@@ -154,10 +154,7 @@ export function explanationOf(words: readonly string[], cluster?: Names): readon
   const reason = reasonIn(words)
   const typed = words.join(" ")
   if (cluster?.nodes.some(({ name }) => name === typed))
-    throw new CommandFailure(
-      exitStatus.failed,
-      `${typed} is a node, not a service or reason; see \`quorumbeat status --all\``,
-    )
+    throw failure(`${typed} is a node, not a service or reason; see \`quorumbeat status --all\``)
   const near = nearestReason(
     reason,
     cluster?.services.map(({ name }) => name),
@@ -166,10 +163,7 @@ export function explanationOf(words: readonly string[], cluster?: Names): readon
     near === undefined
       ? "`quorumbeat status` lists the services, and `quorumbeat explain` the reasons"
       : `did you mean ${near}?`
-  throw new CommandFailure(
-    exitStatus.failed,
-    `there is no service or reason ${JSON.stringify(reason)}; ${hint}`,
-  )
+  throw failure(`there is no service or reason ${JSON.stringify(reason)}; ${hint}`)
 }
 
 /** All the words if they are known together, otherwise the last one. */

@@ -7,7 +7,7 @@ import type { CloneStatus } from "../../core/service/clones.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { type FlightRecord, parseFlightRecord } from "../../host/flight/record.ts"
 import { lastTakeover, type Takeover } from "../../host/flight/takeover.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { failure, succeeded } from "../../processes/output.ts"
 import { doubtBetweenSites } from "../../verdict/links.ts"
 import { checkLines } from "../../verdict/services/checks.ts"
 import { idleAtHolder, standbyLines, standbysIn } from "../../verdict/whereabouts.ts"
@@ -202,9 +202,7 @@ async function currentRecord(runtimeDirectory: string): Promise<FlightRecord> {
 }
 
 function readRecord(path: string): FlightRecord {
-  const record = parseFlightRecord(readFileSync(path))
-  if (record.kind === "error") throw new CommandFailure(exitStatus.failed, `${path}: ${record.error}`)
-  return record.value
+  return succeeded(parseFlightRecord(readFileSync(path)), path)
 }
 
 /** The first saved record that covers the given time. */
@@ -218,8 +216,5 @@ function recordOf(stateDirectory: string, at: number): FlightRecord {
     const { wall, monotonic } = record.heading
     if (wall >= at && wall - (monotonic - beginOf(record)) <= at) return record
   }
-  throw new CommandFailure(
-    exitStatus.failed,
-    `${directory}: no flight record covers that time. \`quorumbeat history\` shows what happened`,
-  )
+  throw failure(`${directory}: no flight record covers that time. \`quorumbeat history\` shows what happened`)
 }

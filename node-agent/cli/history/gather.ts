@@ -8,7 +8,7 @@ import { type HistoryEntry, withStatesAt } from "../../host/control/history/hist
 import { wallNow } from "../../host/kernel/clock.ts"
 import { answers } from "../../host/witness/answers.ts"
 import { readWitness, type WitnessApi } from "../../host/witness/api.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { failure } from "../../processes/output.ts"
 import { fetchHistory, fetchStatus } from "../agent-client.ts"
 import { askNode } from "../questions.ts"
 import { alignClocks } from "./clocks.ts"
@@ -43,8 +43,7 @@ export async function gatherHistory(
     runtimeDirectory === undefined ? [] : askNodes(runtimeDirectory, since, withStates),
     witness && askWitness(witness, since),
   ])
-  if (nodes.length === 0 && atWitness?.hasFailed)
-    throw new CommandFailure(exitStatus.failed, atWitness.gap ?? "")
+  if (nodes.length === 0 && atWitness?.hasFailed) throw failure(atWitness.gap ?? "")
   const found = [...nodes, ...(atWitness === undefined ? [] : [atWitness])]
   const elsewhere =
     nodes.length === 0 ? ["only the witness was asked; run the command on a node for more"] : []

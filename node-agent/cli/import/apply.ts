@@ -5,7 +5,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { shellWord } from "../../../protocol/printable.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { otherManagers } from "../../host/kernel/other-managers.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, print, usageFailure, valid } from "../../processes/output.ts"
 import { agentOption, fetchStatus } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -50,9 +50,7 @@ Repeating it changes nothing.`,
     refuseOtherCluster(draft, active, file)
     const merged = withDraft(withoutTrial(current, active), active, new TomlEditor(readInput(file)))
     let text = withVersion(merged, active.version + 1)
-    const read = readEditedText(text)
-    if (read.kind === "error") throw usageFailure(read.error)
-    const next = read.value
+    const next = valid(readEditedText(text))
     const names = [...draft.services, ...(draft.clones ?? [])].map(({ name }) => name)
     const findings = await preflight({ active, next, text, also: names }, runtimeDirectory)
     const doubtful = new Set([
@@ -70,8 +68,7 @@ Repeating it changes nothing.`,
     noteConfiguration(active)
     if (!yes || isRefused) for (const line of findingLines(findings)) print(line)
     if (isRefused)
-      throw new CommandFailure(
-        exitStatus.failed,
+      throw failure(
         `nothing was changed, because ${[...doubtful].join(", ")} cannot run every service, or did not answer. Fix that, or add --yes --force`,
       )
     if (isApplied) print(`the cluster already has everything of ${file}`)
@@ -80,16 +77,14 @@ Repeating it changes nothing.`,
     let isPassedByAll = true
     if (services.length > 0 && !(yes && (force || isApplied))) {
       if (!yes && !runChecks && !isApplied)
-        throw new CommandFailure(
-          exitStatus.failed,
+        throw failure(
           `do not stop the old cluster yet: the required checks of ${services.map(({ name }) => name).join(", ")} have not run. Repeat the command with --run-checks`,
         )
       const trial = { next, text, services, file, runtimeDirectory }
       const { failures, stranded } = await (isApplied ? awaitResults(trial) : runTrial(trial))
       for (const line of failures) print(`warning: ${line}`)
       if (stranded.length > 0)
-        throw new CommandFailure(
-          exitStatus.failed,
+        throw failure(
           `no service was added, because no node passes the required checks of ${stranded.join(", ")}. Fix that, or add --yes --force`,
         )
       isPassedByAll = failures.length === 0
@@ -135,8 +130,7 @@ async function refuseOldCluster(runtimeDirectory: string): Promise<void> {
     return [`${name} could not be checked (${answer?.error})`]
   })
   if (reasons.length > 0)
-    throw new CommandFailure(
-      exitStatus.failed,
+    throw failure(
       `nothing was changed, because ${reasons.join(", and ")}. Stop the old cluster on all nodes. If it no longer has these services, add --partial`,
     )
 }
@@ -146,8 +140,7 @@ function refuseOtherCluster(draft: ClusterConfig, active: ClusterConfig, file: s
     throw usageFailure(`${file} is a draft of cluster ${draft.name}, but this is cluster ${active.name}`)
   const missing = draft.nodes.filter(({ name }) => !active.nodes.some((node) => node.name === name))
   if (missing.length > 0)
-    throw new CommandFailure(
-      exitStatus.failed,
+    throw failure(
       `the cluster has no node ${missing.map(({ name }) => name).join(", ")} yet; add each with \`quorumbeat invite\``,
     )
 }

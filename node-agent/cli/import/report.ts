@@ -11,7 +11,7 @@ import { reasonOf } from "../../../protocol/result.ts"
 import { createFileNow, replaceFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { bracketed } from "../../host/joining/new-node.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import type { Options, Values } from "../command-line/description.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
@@ -136,7 +136,7 @@ function write(file: string, text: string, force: boolean): void {
     if (force) replaceFileNow(file, text, { mode: 0o644, survives: "replacement" })
     else createFileNow(file, text, 0o644)
   } catch (cause) {
-    throw new CommandFailure(exitStatus.failed, `${file}: ${reasonOf(cause)}`)
+    throw failure(`${file}: ${reasonOf(cause)}`)
   }
 }
 

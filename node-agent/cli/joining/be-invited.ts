@@ -7,7 +7,7 @@ import { createCode, readCode } from "../../host/joining/code.ts"
 import { isNeighbour } from "../../host/joining/discovery/networks.ts"
 import { Responder } from "../../host/joining/discovery/responder.ts"
 import { Search } from "../../host/joining/discovery/search.ts"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { failure, print } from "../../processes/output.ts"
 import { inviteDefaults } from "./invite.ts"
 
 /** In ms. */
@@ -47,10 +47,7 @@ or enter the code into a waiting \`quorumbeat init\` or \`quorumbeat invite\``)
   try {
     while (inviting === undefined) {
       if (performance.now() > deadline)
-        throw new CommandFailure(
-          exitStatus.failed,
-          `no node has invited this machine within ${minutes} minutes`,
-        )
+        throw failure(`no node has invited this machine within ${minutes} minutes`)
       search.ask()
       await sleep(askEvery)
     }

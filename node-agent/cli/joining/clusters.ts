@@ -13,7 +13,7 @@ import { Listener } from "../../host/joining/reach.ts"
 import type { Admission, JoinPlan } from "../../host/joining/server.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { downNodes } from "../../preview/site-model.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { failure } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { makeSteps } from "../config/apply-steps.ts"
@@ -152,7 +152,7 @@ export class NewCluster {
     if (config.nodes.length === 1) return config
     const message =
       "no agent is running here, and a third node can only join a running cluster; start the agent first"
-    throw new CommandFailure(exitStatus.failed, message)
+    throw failure(message)
   }
 
   async open(): Promise<void> {

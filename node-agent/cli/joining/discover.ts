@@ -6,7 +6,7 @@ import type { Answer } from "../../host/joining/discovery/messages.ts"
 import { devicesWithoutCarrier } from "../../host/joining/discovery/networks.ts"
 import { Search } from "../../host/joining/discovery/search.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { exitStatus, failure } from "../../processes/output.ts"
 import { command } from "../command-line/parse.ts"
 
 interface Machine {
@@ -49,7 +49,7 @@ Any host on the network can answer, so an answer proves nothing. To let a machin
     ]
     show({ machines, problems }, () => machines.map(lineOf))
     if (machines.length > 0) return exitStatus.done
-    throw new CommandFailure(exitStatus.failed, [noAnswer(search.asked), ...problems].join("\n"))
+    throw failure([noAnswer(search.asked), ...problems].join("\n"))
   },
 })
 

@@ -15,7 +15,7 @@ import { defaultPaths } from "../../../protocol/default-paths.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
-import { exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, print, usageFailure, valid } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -27,7 +27,6 @@ import { confirmed } from "../operator/action.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
 import { docsDirectory } from "../paths.ts"
 import type { File } from "./node-steps.ts"
-import { failure } from "./reachability.ts"
 import { hasSite, needsWitness } from "./site-checks.ts"
 
 export interface Extension {
@@ -126,12 +125,11 @@ export function extendedFile(
     return editOf(file, service, { ticket, site, addresses: own })
   })
   const text = withVersion(withTicketSite(file.text, ticket, site, edits), active.version + 1)
-  const next = readEditedText(text)
-  if (next.kind === "error") throw usageFailure(next.error)
+  const next = valid(readEditedText(text))
   const manual = services
     .filter(({ mode }) => mode === "manual")
     .map((each) => `service ${each.name} is manual: afterwards, run quorumbeat service start ${each.name}`)
-  const left = servicesOf(next.value, name).flatMap((each) => leftBehind(each, active, site))
+  const left = servicesOf(next, name).flatMap((each) => leftBehind(each, active, site))
   const added = edits.flatMap((edit) => edit.added.map(({ address }) => address))
   const changes = edits.flatMap(({ name: service, limited, added }) => [
     ...limited.map(

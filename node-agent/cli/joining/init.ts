@@ -21,6 +21,7 @@ import { exampleConfig } from "../config/example.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
 import { draftStart } from "../import/first-node.ts"
 import { onTerminal } from "../interruption.ts"
+import { hasTerminal } from "../operator/action.ts"
 import { configOption, nodeOption } from "../paths.ts"
 import { authorityOption } from "../witness/authority.ts"
 import { invitationNote, readInvitation } from "../witness/invitation-input.ts"
@@ -141,14 +142,10 @@ function isAnswered(word: string | undefined, values: InitValues): boolean {
   return yes || noWait || (word ?? cluster ?? site ?? link ?? ip ?? draft ?? witness) !== undefined
 }
 
-function isTerminal(): boolean {
-  return process.stdin.isTTY && process.stdout.isTTY
-}
-
 /** Without options, asks only on a terminal, and only if nothing is set up yet. */
 function mayAsk(values: InitValues): boolean {
   return (
-    isTerminal() && !values["new-ring-key"] && !existsSync(values.config) && !existsSync(values["ring-key"])
+    hasTerminal() && !values["new-ring-key"] && !existsSync(values.config) && !existsSync(values["ring-key"])
   )
 }
 
@@ -186,7 +183,7 @@ async function beginCluster(answers: Given, values: InitValues): Promise<number>
         location,
         authorityFile,
         draft,
-        mayAsk: isTerminal() && !values.yes,
+        mayAsk: hasTerminal() && !values.yes,
       })
   const config = readConfiguration(configFile)
   const self = findSelf(config, name)

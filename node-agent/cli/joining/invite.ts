@@ -18,7 +18,7 @@ import { type Host, JoinServer, tokenIdentity } from "../../host/joining/server.
 import { writeToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
@@ -33,7 +33,6 @@ import { type ClusterFiles, NewCluster, RunningCluster } from "./clusters.ts"
 import { CodeEntry, canType } from "./code-entry.ts"
 import { registerSaved } from "./new-cluster.ts"
 import { Paths } from "./paths.ts"
-import { failure } from "./reachability.ts"
 import { refusalOfReplacement } from "./replacement.ts"
 import { hasSite, nextSteps, planLines, refusalOfNewSite, similarSite, wantedWans } from "./site-checks.ts"
 
@@ -143,7 +142,7 @@ async function confirmReplacement(
   { "runtime-dir": runtimeDirectory, yes }: { readonly "runtime-dir": string; readonly yes: boolean },
 ): Promise<void> {
   const refusal = refusalOfReplacement(name, (await fetchStatus(runtimeDirectory)).status)
-  if (refusal !== undefined) throw new CommandFailure(exitStatus.failed, refusal)
+  if (refusal !== undefined) throw failure(refusal)
   if (!yes)
     await confirmed(`if the old machine of ${name} is still running or starts again, services may run twice`)
 }
@@ -255,7 +254,7 @@ export async function admitOne(invite: Invite): Promise<number> {
     )
     const timer = setTimeout(() => {
       const message = `no node has joined in time; run \`${again}\` for another token`
-      end(() => reject(new CommandFailure(exitStatus.failed, message)))
+      end(() => reject(failure(message)))
     }, minutes * 60_000)
     joinServer.open({ host: wanBind.host, port }).then(
       () => {
@@ -275,7 +274,7 @@ export async function admitOne(invite: Invite): Promise<number> {
         if (canType()) print("or run `quorumbeat join` there, and enter the code that it shows here\n")
         print(`waiting for it; press Ctrl-C to cancel, and run \`${again}\` for another token`)
       },
-      (cause) => end(() => reject(new CommandFailure(exitStatus.failed, `port ${port}: ${reasonOf(cause)}`))),
+      (cause) => end(() => reject(failure(`port ${port}: ${reasonOf(cause)}`))),
     )
   })
 }

@@ -20,7 +20,15 @@ import type { Admission, Welcome } from "../../host/joining/server.ts"
 import { type Invitation, readToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
-import { exitStatus, print, usageFailure, withHeadlines } from "../../processes/output.ts"
+import {
+  exitStatus,
+  failure,
+  print,
+  succeeded,
+  usageFailure,
+  valid,
+  withHeadlines,
+} from "../../processes/output.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { requireWritable } from "../command-line/system-errors.ts"
@@ -32,7 +40,7 @@ import { nodeFile, saveWitness } from "../witness/saved.ts"
 import { beInvited } from "./be-invited.ts"
 import { agreeTo, type Fitness, fitnessFor } from "./fitness.ts"
 import { noteNode, prepareNodeKey, prepareState } from "./node-files.ts"
-import { failure, testedAddresses, valueFrom } from "./reachability.ts"
+import { testedAddresses } from "./reachability.ts"
 import { nextSteps } from "./site-checks.ts"
 import { startAgent } from "./start-agent.ts"
 import { suggestionsFor } from "./suggestions.ts"
@@ -113,7 +121,7 @@ starts the agent.`,
       invitation === undefined
         ? await beInvited(values["show-name"] ? name : undefined)
         : new Caller(invitation)
-    const welcome = valueFrom(await caller.welcome())
+    const welcome = succeeded(await caller.welcome())
     const isRepeated = fileWithKey(values.key, welcome.keys?.[name]) !== undefined
     if (!isRepeated) refuseOldFiles(oldFiles)
     const { node, fitness } = await withHeadlines(
@@ -123,10 +131,10 @@ starts the agent.`,
     const enabled = fitness === undefined ? [] : await agreeTo(fitness, values.yes)
     const { site } = node
     const publicKey = prepareNodeKey(values.key)
-    const admission = valueFrom(
+    const admission = succeeded(
       await caller.join({ ...node, publicKey, acceptsWatchdog: fitness?.risk !== undefined }),
     )
-    const config = valueFrom(readEditedText(admission.configuration))
+    const config = succeeded(readEditedText(admission.configuration))
     writeRingKeys(admission, values["ring-key"])
     const { witnessAuthority, witnessCredential: credential } = admission
     if (witnessAuthority !== undefined && !existsSync(values["witness-ca"]))
@@ -199,7 +207,7 @@ async function checkAll(
   if (fault !== undefined) await judgeWitnessFault(fault, caller, welcome.node, options["ignore-witness"])
   const node = { name, site, ...addresses }
   if (welcome.hasPlans === true)
-    return { node, fitness: await fitnessFor(valueFrom(await caller.plan(node)), name) }
+    return { node, fitness: await fitnessFor(succeeded(await caller.plan(node)), name) }
   print(`machine     WARNING: not checked, because ${welcome.node} runs a release before 0.3.0`)
   return { node, fitness: undefined }
 }
@@ -243,9 +251,8 @@ function siteOf({ invitedTo, site, sites, node }: Welcome, wanted: string | unde
 }
 
 function invitationOf(text: string): Invitation {
-  const token = readToken(text)
-  if (token.kind === "error") throw usageFailure(token.error)
-  if (token.value.expires * 1_000 > wallNow()) return token.value
+  const token = valid(readToken(text))
+  if (token.expires * 1_000 > wallNow()) return token
   throw failure(
     "the token has expired, or the clock of this machine is ahead; get a new one with `quorumbeat invite`",
   )

@@ -19,7 +19,7 @@ import { callWitness, type WitnessAccess } from "../../host/witness/api.ts"
 import { acceptInvitation, parseInvitation, requestInvitation } from "../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
-import { CommandFailure, exitStatus, print, succeeded, usageFailure } from "../../processes/output.ts"
+import { CommandFailure, failure, print, succeeded, usageFailure } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { newClusterText, withVersion } from "../config/text/cluster-text.ts"
 import { readConfiguration, refuseHazards } from "../config/this-node.ts"
@@ -245,8 +245,7 @@ async function freeVersion(access: WitnessAccess, nodeKey: string): Promise<numb
   if (!known.success) return 1
   const { version, nodes } = known.output.configuration
   if (nodes.every(({ public_key: key }) => key === nodeKey)) return version + 1
-  throw new CommandFailure(
-    exitStatus.failed,
+  throw failure(
     `the witness already has a cluster of this name, with other nodes; to add this machine to it, run \`quorumbeat invite\` on one of them`,
   )
 }

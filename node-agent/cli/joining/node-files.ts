@@ -6,7 +6,7 @@ import { createNodeKey, createRingKey, readNodeKey } from "../../host/files/key.
 import { readRingKeys } from "../../host/files/ring-keys.ts"
 import { freshState, replaceState, stateFileName } from "../../host/files/state.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { print, succeeded, valid } from "../../processes/output.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { noteConfiguration } from "../config/apply.ts"
 
@@ -18,27 +18,24 @@ export function noteNode(config: ClusterConfig, { name, publicKey }: NodeConfig)
 
 export function prepareNodeKey(path: string): string {
   if (existsSync(path)) {
-    const key = readNodeKey(path)
-    if (key.kind === "error") throw usageFailure(key.error)
+    const key = valid(readNodeKey(path))
     noteChange(false)
-    noteFields({ public_key: key.value.publicKey })
-    print(`${path}: this node's public key is ${key.value.publicKey}`)
-    return key.value.publicKey
+    noteFields({ public_key: key.publicKey })
+    print(`${path}: this node's public key is ${key.publicKey}`)
+    return key.publicKey
   }
   mkdirSync(dirname(path), { recursive: true })
-  const made = createNodeKey(path)
-  if (made.kind === "error") throw new CommandFailure(exitStatus.failed, made.error)
+  const made = succeeded(createNodeKey(path))
   noteChange()
-  noteFields({ public_key: made.value })
-  print(`${path}: created; this node's public key is ${made.value}`)
-  return made.value
+  noteFields({ public_key: made })
+  print(`${path}: created; this node's public key is ${made}`)
+  return made
 }
 
 /** `isSent`: joining nodes receive the key over the join connection. */
 export function prepareRingKey(path: string, isWanted: boolean, isSent = false): boolean {
   if (existsSync(path)) {
-    const keys = readRingKeys([path])
-    if (keys.kind === "error") throw usageFailure(keys.error)
+    valid(readRingKeys([path]))
     return true
   }
   if (!isWanted) {
@@ -46,8 +43,7 @@ export function prepareRingKey(path: string, isWanted: boolean, isSent = false):
     return false
   }
   mkdirSync(dirname(path), { recursive: true })
-  const made = createRingKey(path, 1)
-  if (made.kind === "error") throw new CommandFailure(exitStatus.failed, made.error)
+  succeeded(createRingKey(path, 1))
   noteChange()
   print(`${path}: created${isSent ? "" : "; copy it to all other nodes over a secure channel"}`)
   return true

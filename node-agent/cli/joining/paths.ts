@@ -8,11 +8,10 @@ import { err, ok, type Result } from "../../../protocol/result.ts"
 import { type FarEnd, type ProbeQuestion, probeFromHere } from "../../host/joining/far-end.ts"
 import type { Place } from "../../host/joining/reach.ts"
 import type { Path } from "../../host/joining/server.ts"
-import { print } from "../../processes/output.ts"
+import { failure, print } from "../../processes/output.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { type Wan, wanText } from "../config/text/site-text.ts"
 import { askNode } from "../questions.ts"
-import { failure } from "./reachability.ts"
 
 export interface PathsOptions {
   readonly self: NodeConfig

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs"
 import { formatUdpAddress, parseUdpAddress } from "../../../protocol/configuration/address.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { parseSpareLink } from "../../../protocol/configuration/spare-links.ts"
-import { type Result, reasonOf } from "../../../protocol/result.ts"
+import { reasonOf } from "../../../protocol/result.ts"
 import type { Caller } from "../../host/joining/client.ts"
 import { bracketed, type NewNode } from "../../host/joining/new-node.ts"
 import {
@@ -17,7 +17,7 @@ import {
 import type { Path, Welcome } from "../../host/joining/server.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { failure, print, succeeded } from "../../processes/output.ts"
 import { wanText } from "../config/text/site-text.ts"
 
 /** In ms. */
@@ -118,7 +118,7 @@ async function testPath(
   listener.sources.clear()
   const send = () => void sendProbe(inZoneOf(bound, place), bound.host)
   const sending = setInterval(send, probeInterval)
-  const end = valueFrom(
+  const end = succeeded(
     await waitingFor(`test datagrams to and from ${node}`, () => caller.testPath(index, own)).finally(() =>
       clearInterval(sending),
     ),
@@ -179,25 +179,16 @@ async function testBothWays(
 ): Promise<void> {
   if (own.host.includes(":") !== other.host.includes(":"))
     throw failure(`--link ${own.host}: expected an address of the same family as ${other.host} of ${node}`)
-  valueFrom(await caller.probe(own, index))
+  succeeded(await caller.probe(own, index))
   if (!(await becomesTrue(async () => listener.arrived > 0)))
     throw failure(
       `nothing from ${node} arrives here at ${own.host}: open UDP ${own.port} in this firewall, and check the MTU`,
     )
   print(`network     ok: ${node} reaches ${own.host}, UDP ${own.port}`)
-  const before = valueFrom(await caller.arrived()).arrived
+  const before = succeeded(await caller.arrived()).arrived
   await sendProbe(inZoneOf(own, other), own.host)
-  const hasArrived = async () => valueFrom(await caller.arrived()).arrived >= before + probeCount / 2
+  const hasArrived = async () => succeeded(await caller.arrived()).arrived >= before + probeCount / 2
   if (!(await becomesTrue(hasArrived)))
     throw failure(`nothing arrives at ${node}: open UDP ${other.port} in its firewall, and check the MTU`)
   print(`network     ok: this machine reaches ${other.host}, UDP ${other.port}`)
-}
-
-export function valueFrom<T>(result: Result<T, string>): T {
-  if (result.kind === "ok") return result.value
-  throw failure(result.error)
-}
-
-export function failure(message: string): CommandFailure {
-  return new CommandFailure(exitStatus.failed, message)
 }

@@ -6,7 +6,7 @@ import { assert } from "../../../protocol/assert.ts"
 import { printable } from "../../../protocol/printable.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
 import {
   agentOption,
   commandAgent,
@@ -85,7 +85,7 @@ async function confirmedOn(
   const before = basis((await fetchFreshStatus(runtimeDirectory)).status)
   await confirmed(risk)
   if (before === undefined || basis((await fetchFreshStatus(runtimeDirectory)).status) !== before)
-    throw new CommandFailure(exitStatus.failed, "the situation has changed; nothing was done")
+    throw failure("the situation has changed; nothing was done")
 }
 
 /** An action that needs several requests to the agent. */
@@ -118,5 +118,5 @@ export function hasTerminal(): boolean {
 export async function confirmed(risk: string): Promise<void> {
   if (!hasTerminal()) throw usageFailure(`${risk}; if you are sure, add --yes`)
   const answer = await onTerminal((ask) => ask(`${printable(risk)}. Continue? [y/N] `))
-  if (!/^y(es)?$/i.test(answer)) throw new CommandFailure(exitStatus.failed, "nothing has changed")
+  if (!/^y(es)?$/i.test(answer)) throw failure("nothing has changed")
 }

@@ -6,7 +6,7 @@ import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { type CommandFailure, exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { resolveAlias } from "../../resources/systemd/systemctl.ts"
 import { agentOption } from "../agent-client.ts"
@@ -283,8 +283,7 @@ const databaseUnit =
 function refuseDatabases(name: string, units: readonly string[]): void {
   const unit = units.find((each) => databaseUnit.test(each))
   if (unit === undefined) return
-  throw new CommandFailure(
-    exitStatus.failed,
+  throw failure(
     `${name} was not added, because ${unit} is a database, and nothing would replicate it: after a failover, clients would see other data.\n` +
       `For PostgreSQL, use quorumbeat service add ${name} --ip ADDRESS --postgresql DIR. For other databases, see docs/services.md.\n` +
       "If it replicates by itself, or its data does not matter, add --force.",
@@ -307,7 +306,7 @@ async function creationRisk(
     return [`note: ${fact}`, "the cluster creates a new, EMPTY database unless a node has one"]
   const advice = "Correct the directory, or add --create for a new, empty database."
   const lines = [`${name} was not added, because ${fact}`, ...findingLines(findings), advice]
-  throw new CommandFailure(exitStatus.failed, lines.join("\n"))
+  throw failure(lines.join("\n"))
 }
 
 /** The gate fences addresses only, so a program without one needs more, whatever it writes. */
@@ -345,7 +344,7 @@ function notAdded(name: string, findings: readonly NodeFindings[], { ip }: Asked
   if (reasons.some(({ subject }) => subject === "watchdog"))
     lines.push(`It needs a watchdog to reset a node that cannot stop it, because ${why}.`)
   const advice = "Fix that and repeat the command, or add --force."
-  return new CommandFailure(exitStatus.failed, [verdict, ...lines, advice].join("\n"))
+  return failure([verdict, ...lines, advice].join("\n"))
 }
 
 function riskOf({ next, service }: Plan): Risk | undefined {

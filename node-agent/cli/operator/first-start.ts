@@ -1,6 +1,6 @@
 /** Waits until a service that was just added runs, and says where. */
 import { setTimeout as sleep } from "node:timers/promises"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { exitStatus, failure, print } from "../../processes/output.ts"
 import { whereaboutsIn } from "../../verdict/whereabouts.ts"
 import { freshStatus } from "../config/ordering.ts"
 
@@ -26,10 +26,7 @@ export async function awaitStart(name: string, runtimeDirectory: string): Promis
       const waited = performance.now() - from
       const isRefused = service?.down === true && service.unable.length > 0
       if (waited > (isRefused ? refusalTimeout : timeout) || service?.state === "failed")
-        throw new CommandFailure(
-          exitStatus.failed,
-          `${name} was added, but is not running (${state}); see quorumbeat explain ${name}`,
-        )
+        throw failure(`${name} was added, but is not running (${state}); see quorumbeat explain ${name}`)
       if (waited > quietTime && !isRefused && !shown.has(state)) {
         print(`waiting for ${name} (${state})`)
         shown.add(state)

@@ -5,7 +5,7 @@ import type { NodeStatus } from "../../core/status.ts"
 import type { InstanceAnswer } from "../../host/control/api/instance-requests.ts"
 import type { JobKind, JobsReport } from "../../host/control/services/replica/instance-jobs.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { failure, print, succeeded, usageFailure } from "../../processes/output.ts"
 import { askOwnNode, fetchStatus, OlderAgent } from "../agent-client.ts"
 import { askNode } from "../questions.ts"
 import { operatorName } from "./name.ts"
@@ -16,10 +16,6 @@ export type Replica = NonNullable<Service["replicas"]>[number]
 /** Times in ms. */
 const poll = 200
 const silenceMax = 30_000
-
-export function failure(text: string): CommandFailure {
-  return new CommandFailure(exitStatus.failed, text)
-}
 
 export function replicaOn({ replicas = [] }: Service, node: string): Replica | undefined {
   return replicas.find((each) => each.node === node)
@@ -95,8 +91,7 @@ export class Instances {
   async run(node: string, kind: JobKind): Promise<string | undefined> {
     return waitingFor(`the ${kind} of ${this.name} on ${node}`, async () => {
       this.#newNotes(await this.service(), node)
-      const begun = await this.ask(node, kind)
-      if (begun.kind === "error") throw failure(begun.error)
+      succeeded(await this.ask(node, kind))
       for (let heardAt = performance.now(); ; ) {
         for (const text of this.#newNotes(await this.service(), node)) print(`${node}: ${text}`)
         const answer = await this.ask(node)

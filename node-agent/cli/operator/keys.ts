@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import type { RingKeyStatus } from "../../core/link/rotation-status.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { exitStatus, failure, print } from "../../processes/output.ts"
 import { agentOption, commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"
 import { noteFields } from "../command-line/outcome.ts"
@@ -78,8 +78,7 @@ async function rotate(_words: readonly string[], runtimeDirectory: string): Prom
       noteFields({ key: status.key })
       if (status.step === "settled") return exitStatus.done
       if (performance.now() - changedAt > timeout)
-        throw new CommandFailure(
-          exitStatus.failed,
+        throw failure(
           `waiting for ${status.waits_for.join(", ")}; the rotation continues automatically once all nodes are back. ` +
             "If a node will not return, run: quorumbeat key leave-out NODE",
         )
@@ -103,7 +102,7 @@ async function ringKeyOf(runtimeDirectory: string, from = 0): Promise<RingKeySta
   }
   if (status.ring_key !== undefined) return status.ring_key
   const reason = "the agent was started with several --ring-key options, so changing its keys needs a restart"
-  throw new CommandFailure(exitStatus.failed, reason)
+  throw failure(reason)
 }
 
 const stateWords: Readonly<Record<RingKeyStatus["nodes"][number]["state"], string>> = {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, failure } from "../../processes/output.ts"
 import { logAdvice } from "../../verdict/advice/advice.ts"
 import { judge } from "../../verdict/verdict.ts"
 import { fetchStatus } from "../agent-client.ts"
@@ -47,7 +47,7 @@ async function awaitMove(before: Service, target: string, runtimeDirectory: stri
   let [restsSince, knownFailures, hasFailed] = [from, failuresOf(before), false]
   for (;;) {
     const service = (await freshStatus(runtimeDirectory)).services.find((each) => each.name === name)
-    if (service === undefined) throw new CommandFailure(exitStatus.failed, `${name} was removed`)
+    if (service === undefined) throw failure(`${name} was removed`)
     const { state, owner, reason, reason_code, down } = service
     const isRunning = state === "running" && reason_code === undefined
     if (isRunning && owner === target) return `${name} runs on ${target}`
@@ -60,10 +60,7 @@ async function awaitMove(before: Service, target: string, runtimeDirectory: stri
     if (hasEnded || now - from > timeout) {
       const where = isRunning ? `runs on ${owner}` : `is ${[state, reason].filter(Boolean).join(": ")}`
       if (hasFailed) throw new FailedMove(`${name} failed on ${target}, and ${where}. ${logAdvice([target])}`)
-      throw new CommandFailure(
-        exitStatus.failed,
-        `${name} has not moved to ${target} yet, and ${where}; see quorumbeat explain ${name}`,
-      )
+      throw failure(`${name} has not moved to ${target} yet, and ${where}; see quorumbeat explain ${name}`)
     }
     await sleep(200)
   }
@@ -90,8 +87,7 @@ export async function watchTicketMove(
       )
       if (missing.length === 0) return `The services of ticket ${ticket} run at site ${to}`
       if (performance.now() - from > timeout)
-        throw new CommandFailure(
-          exitStatus.failed,
+        throw failure(
           `site ${to} does not run ${missing.join(", ")} yet; see quorumbeat explain ${missing[0]}`,
         )
       await sleep(200)

@@ -12,7 +12,7 @@ import { createNodeKey, readNodeKey } from "../../host/files/key.ts"
 import { fileWithKey, nodeKeyFiles } from "../../host/files/node-key-files.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { decodeText } from "../../host/files/text.ts"
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { exitStatus, failure, print, succeeded } from "../../processes/output.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { noteFields } from "../command-line/outcome.ts"
 import { withPublicKey } from "../config/text/cluster-text.ts"
@@ -27,10 +27,9 @@ export async function rotateNodeKey(
   const active = await fetchConfiguration(runtimeDirectory)
   refuseUnfinished(active)
   const activeKey = ({ nodes }: typeof active) => nodes.find(({ id }) => id === node.id)?.publicKey
-  const own = readNodeKey(file)
-  if (own.kind === "error") throw new CommandFailure(exitStatus.failed, own.error)
+  succeeded(readNodeKey(file))
   const inUse = fileWithKey(file, activeKey(active))
-  if (inUse === undefined) throw new CommandFailure(exitStatus.failed, `${file}: not the key of ${node.name}`)
+  if (inUse === undefined) throw failure(`${file}: not the key of ${node.name}`)
   if (inUse === previous) copyKey(file, next)
   if (inUse === next) copyKey(next, file)
   const publicKey = nextKey(next, activeKey(active))
@@ -41,7 +40,7 @@ export async function rotateNodeKey(
   try {
     await applyFile(changed, runtimeDirectory)
     if (activeKey(await fetchConfiguration(runtimeDirectory)) !== publicKey)
-      throw new CommandFailure(exitStatus.failed, `the cluster does not have the new key of ${node.name}`)
+      throw failure(`the cluster does not have the new key of ${node.name}`)
   } catch (cause) {
     print(`${previous}: the old key, which is still in use; run the command again to continue`)
     throw cause
@@ -56,9 +55,7 @@ function nextKey(next: string, activeKey: string | undefined): string {
   const left = readNodeKey(next)
   if (left.kind === "ok" && left.value.publicKey !== activeKey) return left.value.publicKey
   rmSync(next, { force: true })
-  const made = createNodeKey(next)
-  if (made.kind === "error") throw new CommandFailure(exitStatus.failed, made.error)
-  return made.value
+  return succeeded(createNodeKey(next))
 }
 
 /** The copy survives a power failure. */
@@ -69,6 +66,6 @@ function copyKey(from: string, to: string): void {
     rmSync(`${to}.new`, { force: true })
     replaceFileNow(to, text.value, { mode: 0o400, survives: "replacement" })
   } catch (cause) {
-    throw new CommandFailure(exitStatus.failed, `${to}: ${reasonOf(cause)}`)
+    throw failure(`${to}: ${reasonOf(cause)}`)
   }
 }

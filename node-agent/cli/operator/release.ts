@@ -7,10 +7,10 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import { type NodeId, serviceName } from "../../../protocol/units.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, print } from "../../processes/output.ts"
+import { CommandFailure, failure, print } from "../../processes/output.ts"
 import { askCore, commandAgent, fetchConfiguration, fetchStatus, Refusal } from "../agent-client.ts"
 import type { NodeCopy } from "../config/preview/copies.ts"
-import { failure, type Instances, type Service } from "./instances.ts"
+import type { Instances, Service } from "./instances.ts"
 
 /** Times in ms. */
 const stopTimeout = 300_000

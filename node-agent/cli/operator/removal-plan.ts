@@ -2,11 +2,10 @@
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { viewStanding } from "../../../protocol/configuration/votes.ts"
 import type { NodeId } from "../../../protocol/units.ts"
-import { succeeded } from "../../processes/output.ts"
+import { failure, succeeded } from "../../processes/output.ts"
 import { type Step, stepsLeft } from "../config/steps.ts"
 import { filesWithoutExtraVotes, withoutNode } from "../config/text/node-text.ts"
 import { type File, stepsThrough } from "../joining/node-steps.ts"
-import { failure } from "./instances.ts"
 
 export interface RemovalPlan {
   /** Steps that let the other members keep quorum when the node leaves. */

@@ -1,14 +1,14 @@
 /** `quorumbeat service restart` and `reinit`: work on the instances of a running service with replicas. */
 import { serviceName } from "../../../protocol/units.ts"
 import { pendingRestart, settingsRejected } from "../../core/step/replica.ts"
-import { exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, print, succeeded, usageFailure } from "../../processes/output.ts"
 import { dataWords } from "../../verdict/services/copies.ts"
 import { secondText } from "../../verdict/words.ts"
 import { commandAgent, fetchConfiguration } from "../agent-client.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { aligned } from "../table.ts"
 import { confirmed } from "./action.ts"
-import { failure, type Instances, type Replica, replicaOn, type Service } from "./instances.ts"
+import { type Instances, type Replica, replicaOn, type Service } from "./instances.ts"
 
 /** Times in ms. The status shows a replica's notes, and that it has left the in-sync set, with a delay. */
 const syncTimeout = 600_000
@@ -54,9 +54,8 @@ export async function restartInstances(instances: Instances, only: string | unde
     )
   let hasOperations = false
   for (const { node } of chosen) {
-    const answer = await instances.ask(node)
-    if (answer.kind === "error") throw failure(`nothing was restarted: ${answer.error}`)
-    hasOperations = answer.value.has_operations
+    const answer = succeeded(await instances.ask(node), "nothing was restarted")
+    hasOperations = answer.has_operations
   }
   const restart = async (node: string): Promise<Service> => {
     const current = (await instances.running()).primary

@@ -4,7 +4,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { appliesTo } from "../../../protocol/configuration/scope.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { readConfigText, readEditedText, sha256Hex } from "../../host/files/toml-file.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, print, usageFailure, valid } from "../../processes/output.ts"
 import { fetchConfiguration, fetchConfigurationText } from "../agent-client.ts"
 import { applyText, type Consent } from "../config/apply.ts"
 import { copiesOf } from "../config/preview/copies.ts"
@@ -142,10 +142,7 @@ function hasService({ services, clones = [] }: ClusterConfig, name: string): boo
  */
 export function refuseUnfinished({ nextStep }: ClusterConfig): void {
   if (nextStep !== undefined)
-    throw new CommandFailure(
-      exitStatus.failed,
-      "a configuration change is unfinished: run quorumbeat config resume first",
-    )
+    throw failure("a configuration change is unfinished: run quorumbeat config resume first")
 }
 
 /** Applies a changed text of this node's `cluster.toml`. */
@@ -154,8 +151,7 @@ export function applyFile(
   runtimeDirectory: string,
   confirm?: Consent["confirm"],
 ): Promise<number> {
-  const read = readEditedText(text)
-  if (read.kind === "error") throw usageFailure(read.error)
+  valid(readEditedText(text))
   return applyText({ text, file: defaultPaths.config, runtimeDirectory }, { yes: true, confirm })
 }
 
@@ -171,8 +167,7 @@ export async function currentFile(
   const text = existsSync(file) ? readInput(file) : await fetchConfigurationText(runtimeDirectory)
   const read = readConfigText(text, sha256Hex)
   if (read.kind === "ok" && read.value.checksum === active.checksum) return { text, active }
-  throw new CommandFailure(
-    exitStatus.failed,
+  throw failure(
     `${file} differs from the active configuration; first apply it, or copy the file from another node`,
   )
 }

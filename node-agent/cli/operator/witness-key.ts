@@ -1,6 +1,6 @@
 /** `quorumbeat key rotate-witness`: switches this cluster to the witness's next key (SPEC LC20). */
 
-import { CommandFailure, exitStatus, print } from "../../processes/output.ts"
+import { exitStatus, failure, print } from "../../processes/output.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { withWitnessKey } from "../config/text/cluster-text.ts"
@@ -12,11 +12,10 @@ export async function rotateWitnessKey(_words: readonly string[], runtimeDirecto
   const { status } = await fetchStatus(runtimeDirectory)
   refuseUnfinished(active)
   const previous = active.witness?.publicKey
-  if (previous === undefined) throw new CommandFailure(exitStatus.failed, "this cluster has no witness")
+  if (previous === undefined) throw failure("this cluster has no witness")
   const { all, newest: next } = await witnessKeysOf(active, status.node.site)
   if (all.length === 1)
-    throw new CommandFailure(
-      exitStatus.failed,
+    throw failure(
       `the witness has only the key ${previous}, which this cluster already uses. Generate a new one with \`quorumbeat keygen --witness FILE\`. ` +
         "On Cloudflare, run `quorumbeat witness deploy --next-key FILE`; start a self-hosted witness with --next-key FILE",
     )

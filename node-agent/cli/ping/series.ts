@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import type { Echo } from "../../core/step/effects.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { failure } from "../../processes/output.ts"
 import { askCore } from "../agent-client.ts"
 import type { Sample } from "./figures.ts"
 
@@ -62,8 +62,7 @@ export async function pingOnce({
 }: Omit<Series, "count" | "interval">): Promise<Outcome> {
   const result = await askCore(runtimeDirectory, { kind: "ping", node, size })
   if (result.kind === "refused") return { refusal: result.message }
-  if (result.ping === undefined)
-    throw new CommandFailure(exitStatus.failed, "the agent is older than this command: restart it")
+  if (result.ping === undefined) throw failure("the agent is older than this command: restart it")
   const { id, links } = result.ping
   return { id, echoes: links.map((echo) => echo ?? undefined), refusal: undefined }
 }

@@ -16,11 +16,11 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { codeOf, type Result, reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
+import { failure, succeeded } from "../../processes/output.ts"
 import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
 import { absentNodes, type CorosyncFile, quorumFlags, runningValues } from "./corosync-file.ts"
-import { failure } from "./failure.ts"
 
 /** `pvecm` holds this directory while it changes the file. Proxmox removes it after two minutes. */
 const proxmoxLock = "/etc/pve/priv/lock/file-corosync_conf"
@@ -29,9 +29,7 @@ const lockAttempts = 10
 const toolOptions = { encoding: "utf8", timeout: 60_000 } as const
 
 export function readCorosync(path: string): CorosyncConfiguration {
-  const read = readCorosyncConf(readInput(path))
-  if (read.kind === "error") throw failure(`${path}: ${read.error}`)
-  return read.value
+  return succeeded(readCorosyncConf(readInput(path)), path)
 }
 
 /** Returns whether the file has changed. After an error it has not. */
@@ -42,14 +40,13 @@ export async function editCorosync(
   if (isProxmox) await lockProxmox()
   try {
     const before = readInput(path)
-    const changed = change(before)
-    if (changed.kind === "error") throw failure(`${path}: ${changed.error}`)
-    if (changed.value !== before) {
-      checkAccepted(path, changed.value)
-      write(path, changed.value)
+    const changed = succeeded(change(before), path)
+    if (changed !== before) {
+      checkAccepted(path, changed)
+      write(path, changed)
     }
-    noteChange(changed.value !== before)
-    return changed.value !== before
+    noteChange(changed !== before)
+    return changed !== before
   } finally {
     if (isProxmox) rmdirSync(proxmoxLock)
   }
@@ -60,9 +57,8 @@ export async function editCorosync(
  * so a file that is being prepared elsewhere is not tested.
  */
 export function checkAccepted(path: string, text: string): void {
-  const read = readCorosyncConf(text)
-  if (read.kind === "error") throw failure(`${path}: ${read.error}`)
-  if (runningValues(read.value.cluster).size === 0) return
+  const read = succeeded(readCorosyncConf(text), path)
+  if (runningValues(read.cluster).size === 0) return
   // Only the owner can enter the directory, which matters if the file contains Corosync's key.
   const directory = mkdtempSync(join(tmpdir(), "quorumbeat-"))
   const copy = join(directory, "corosync.conf")

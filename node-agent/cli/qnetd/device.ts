@@ -1,6 +1,6 @@
 /** `quorumbeat qnetd device`: adds the quorum device to Corosync's configuration, updates or removes it. */
 import { err, type Result } from "../../../protocol/result.ts"
-import { exitStatus, print, warn } from "../../processes/output.ts"
+import { exitStatus, print, succeeded, warn } from "../../processes/output.ts"
 import {
   type CorosyncConfiguration,
   type DeviceSection,
@@ -16,7 +16,6 @@ import { readEnrolments } from "../../qnetd/host/enrolment.ts"
 import { readInput } from "../input.ts"
 import { checkOnline, checkRunningOptions, editCorosync, readCorosync } from "./corosync-edit.ts"
 import { absentNodes, type CorosyncFile, corosyncFileOf, runningValues } from "./corosync-file.ts"
-import { needed } from "./failure.ts"
 import { checkSbd } from "./sbd.ts"
 import { deviceService, removalCommand } from "./services.ts"
 import { removeEverywhere, reportTwoNode } from "./setup/removal.ts"
@@ -122,5 +121,5 @@ function updated(text: string, values: DeviceValues): Result<string, string> {
 }
 
 function witnessOf({ cluster }: CorosyncConfiguration, directory: string): string | undefined {
-  return needed(readEnrolments(directory)).find((each) => each.corosync_cluster === cluster)?.witness
+  return succeeded(readEnrolments(directory)).find((each) => each.corosync_cluster === cluster)?.witness
 }

@@ -1,7 +1,7 @@
 /** `quorumbeat qnetd install`: stores a cluster's token on this node, starts the services, and posts once. */
 import { isSameData } from "../../../protocol/canonical.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
-import { exitStatus, print, usageFailure, warn } from "../../processes/output.ts"
+import { exitStatus, failure, print, succeeded, valid, warn } from "../../processes/output.ts"
 import { witnessKey } from "../../qnetd/host/corosync-conf.ts"
 import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { type Enrolment, readEnrolments, readToken, writeEnrolment } from "../../qnetd/host/enrolment.ts"
@@ -12,7 +12,6 @@ import { requireWritable } from "../command-line/system-errors.ts"
 import { readInput } from "../input.ts"
 import { authorityFile, trustAuthority } from "../witness/authority.ts"
 import { corosyncFileOf, ownNodeId, runningValues } from "./corosync-file.ts"
-import { failure, needed } from "./failure.ts"
 import { hopsTo, partsOf, routeWarnings } from "./route.ts"
 import { deviceService, enableServices, hasSystemd, ownService, systemctl } from "./services.ts"
 import { askServiceToPost } from "./status.ts"
@@ -25,9 +24,7 @@ interface InstallValues {
 
 export async function install(token: string, values: InstallValues): Promise<number> {
   requireWritable(values["config-dir"])
-  const read = readToken(secretIn(token))
-  if (read.kind === "error") throw usageFailure(read.error)
-  const enrolment = read.value
+  const enrolment = valid(readToken(secretIn(token)))
   const { path } = corosyncFileOf(values["corosync-conf"])
   const { file, previous } = storeEnrolment(enrolment, path, values["config-dir"])
   print(`${file}: written`)
@@ -39,7 +36,7 @@ export async function install(token: string, values: InstallValues): Promise<num
   const node = corosync && ownNodeId(corosync)
   if (corosync === undefined || node === undefined) {
     trustAuthority(undefined)
-    needed(await fetchWitnessKeys(enrolment.url, enrolment.public_key))
+    succeeded(await fetchWitnessKeys(enrolment.url, enrolment.public_key))
     warn(
       `the witness answers, but this node's key was not tested, because ${path} does not list this machine`,
     )
@@ -89,7 +86,7 @@ export function storeEnrolment(
   checkWitness(path, enrolment, previous)
   checkReloaded(enrolment)
   noteChange(!isSameData(previous, enrolment))
-  return { file: needed(writeEnrolment(directory, enrolment, previous)), previous }
+  return { file: succeeded(writeEnrolment(directory, enrolment, previous)), previous }
 }
 
 const adviceByFault: Readonly<Record<string, string>> = {

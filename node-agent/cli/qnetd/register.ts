@@ -2,7 +2,7 @@
 import { witnessUrl } from "../../../protocol/configuration/values.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import type { WitnessApi } from "../../host/witness/api.ts"
-import { exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, print, succeeded, usageFailure, valid } from "../../processes/output.ts"
 import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
 import {
   type Enrolment,
@@ -18,7 +18,6 @@ import { requireWritable } from "../command-line/system-errors.ts"
 import { readInput } from "../input.ts"
 import { readCredential } from "../witness/client.ts"
 import { corosyncFileOf } from "./corosync-file.ts"
-import { failure, needed } from "./failure.ts"
 
 interface RegisterValues {
   readonly url: string
@@ -35,9 +34,7 @@ export async function register(values: RegisterValues): Promise<number> {
   const url = urlIn(values.url)
   const credential = readCredential(values)
   const { path } = corosyncFileOf(values["corosync-conf"])
-  const read = readCorosyncConf(readInput(path))
-  if (read.kind === "error") throw usageFailure(`${path}: ${read.error}`)
-  const corosync = read.value
+  const corosync = valid(readCorosyncConf(readInput(path)), path)
   const { name, replace = false, "config-dir": directory } = values
   const enrolment = await registerHere({ url, credential }, { path, corosync, directory, name, replace })
   noteFields({ cluster: enrolment.cluster, witness: enrolment.witness, token: writeToken(enrolment) })
@@ -68,10 +65,10 @@ export async function registerHere(
   witness: Omit<WitnessApi, "cluster">,
   { path, corosync, directory, name, replace, isUnseen }: Registering,
 ): Promise<Enrolment> {
-  const enrolments = needed(readEnrolments(directory))
+  const enrolments = succeeded(readEnrolments(directory))
   const previous = enrolments.find((each) => each.corosync_cluster === corosync.cluster)
   const api = { ...witness, cluster: name ?? previous?.cluster ?? corosync.cluster }
-  const current = isUnseen ? undefined : needed(await lookUp(api))
+  const current = isUnseen ? undefined : succeeded(await lookUp(api))
   const known = enrolments.find((each) => each.cluster === api.cluster && each.witness === current?.witness)
   if (known === undefined) checkReplacement(path, corosync, previous, replace)
   if (current !== undefined && isAhead(current, corosync) && !replace)
@@ -80,9 +77,9 @@ export async function registerHere(
         "node with the current file, or add --replace if this file is correct",
     )
   const version = Math.floor(wallNow() / 1_000)
-  const secret = known?.secret ?? needed(pendingSecret(directory, corosync.cluster))
-  const enrolment = needed(await registerCorosync({ api, corosync, version, current, secret }))
-  needed(writeEnrolment(directory, enrolment, previous))
+  const secret = known?.secret ?? succeeded(pendingSecret(directory, corosync.cluster))
+  const enrolment = succeeded(await registerCorosync({ api, corosync, version, current, secret }))
+  succeeded(writeEnrolment(directory, enrolment, previous))
   forgetPendingSecret(directory, corosync.cluster)
   // Each registration has a new version.
   noteChange()

@@ -3,10 +3,11 @@
  * a gateway, a name server or the witness itself that is a node or a Proxmox guest of the same cluster.
  */
 import { lookup, Resolver } from "node:dns/promises"
-import { existsSync, readdirSync, readFileSync } from "node:fs"
+import { existsSync, readdirSync } from "node:fs"
 import { isIP } from "node:net"
 import { basename, join } from "node:path"
 import * as v from "valibot"
+import { readOptional } from "../../host/kernel/optional-files.ts"
 import { nameServers } from "../../host/witness/name-servers.ts"
 import type { CorosyncConfiguration } from "../../qnetd/host/corosync-conf.ts"
 import { outputOf } from "./corosync-file.ts"
@@ -133,9 +134,5 @@ export function routeWarnings(
 
 /** Empty if the file cannot be read. */
 export function textOf(path: string): string {
-  try {
-    return readFileSync(path, "utf8")
-  } catch {
-    return ""
-  }
+  return readOptional(path) ?? ""
 }

@@ -9,7 +9,7 @@ import { readSecret } from "../../host/files/key.ts"
 import { RightsClock, rawClock } from "../../host/kernel/clock.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import { ServiceManager } from "../../host/kernel/service-manager.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, usageFailure, valid } from "../../processes/output.ts"
 import type { ServerCertificate } from "../../qnetd/host/connection.ts"
 import { ownPort } from "../../qnetd/host/corosync-conf.ts"
 import { type Enrolment, readEnrolments } from "../../qnetd/host/enrolment.ts"
@@ -31,11 +31,10 @@ interface ServeValues {
 
 export async function serve(values: ServeValues): Promise<number> {
   const directory = values["config-dir"]
-  const enrolments = readEnrolments(directory)
-  if (enrolments.kind === "error") throw usageFailure(enrolments.error)
-  if (enrolments.value.length === 0)
+  const enrolments = valid(readEnrolments(directory))
+  if (enrolments.length === 0)
     throw usageFailure(`${directory}: no cluster file found; run \`quorumbeat qnetd install TOKEN\` first`)
-  checkNames(directory, enrolments.value)
+  checkNames(directory, enrolments)
   const { listen = `127.0.0.1:${ownPort}` } = values
   const { host, port } = addressIn(listen)
   const certificate = readCertificate(directory)
@@ -45,7 +44,7 @@ export async function serve(values: ServeValues): Promise<number> {
   const log = createLog(undefined, "info")
   const manager = new ServiceManager(library, clock.now())
   const server = new QuorumServer({
-    ...{ enrolments: enrolments.value, host, port, certificate, clock, log },
+    ...{ enrolments, host, port, certificate, clock, log },
     servesStockPort: values.listen === undefined,
     corosyncFiles: values["corosync-conf"],
     stateDirectory: values["state-dir"],
@@ -55,7 +54,7 @@ export async function serve(values: ServeValues): Promise<number> {
   try {
     await server.listen()
   } catch (cause) {
-    throw new CommandFailure(exitStatus.failed, `${listen}: cannot listen: ${reasonOf(cause)}`)
+    throw failure(`${listen}: cannot listen: ${reasonOf(cause)}`)
   }
   // Votes do not depend on the tools.
   const open = (path: string, answer: (query: string) => string) =>
@@ -95,8 +94,7 @@ function addressIn(text: string): { readonly host: string; readonly port: number
 function readCertificate(directory: string): ServerCertificate | undefined {
   const [file, authority] = [join(directory, "server.pem"), join(directory, "client-ca.pem")]
   if (!existsSync(file)) return undefined
-  const both = readSecret(file)
-  if (both.kind === "error") throw usageFailure(both.error)
+  const both = valid(readSecret(file))
   const clientAuthority = existsSync(authority) ? readInput(authority) : undefined
-  return { certificate: both.value, key: both.value, clientAuthority }
+  return { certificate: both, key: both, clientAuthority }
 }

@@ -1,8 +1,8 @@
 /** Starts and stops the two services of a node with systemd. */
 import { spawnSync } from "node:child_process"
 import { existsSync, rmSync } from "node:fs"
+import { failure } from "../../processes/output.ts"
 import { noteChange } from "../command-line/outcome.ts"
-import { failure } from "./failure.ts"
 
 export const ownService = "quorumbeat-qnetd"
 export const deviceService = "corosync-qdevice"

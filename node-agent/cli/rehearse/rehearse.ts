@@ -5,7 +5,7 @@ import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { lockRehearsal } from "../../host/control/api/rehearsal.ts"
 import type { NodeReport } from "../../host/control/history/answers.ts"
 import { type Survey, type Trip, tripsOf } from "../../preview/rehearsal.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
 import { duration } from "../../verdict/words.ts"
 import { agentOption, fetchConfiguration, fetchStatus, OlderAgent } from "../agent-client.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -80,10 +80,7 @@ your preferences, also when it is interrupted.`,
 
 function lock(runtimeDirectory: string): ReturnType<typeof lockRehearsal> {
   return lockRehearsal(runtimeDirectory).catch((cause) => {
-    throw new CommandFailure(
-      exitStatus.failed,
-      `${runtimeDirectory}: cannot take the lock: ${reasonOf(cause)}`,
-    )
+    throw failure(`${runtimeDirectory}: cannot take the lock: ${reasonOf(cause)}`)
   })
 }
 

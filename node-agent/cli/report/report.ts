@@ -8,7 +8,7 @@ import type { Layout, Past } from "../../../worker/dashboard/timeline/model.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { answers } from "../../host/witness/answers.ts"
 import { readWitness, type WitnessApi } from "../../host/witness/api.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { exitStatus, succeeded } from "../../processes/output.ts"
 import { fetchConfiguration } from "../agent-client.ts"
 import { command } from "../command-line/parse.ts"
 import { gatherHistory, type Source } from "../history/gather.ts"
@@ -30,9 +30,7 @@ which alerts were sent, and why others were not. INCIDENT is its id, as \`quorum
     const { runtimeDirectory, findWitness } = await findSources(values)
     const api = await findWitness()
     const path = `/alerts/incidents/${encodeURIComponent(id)}`
-    const answer = await readWitness(api, { method: "GET", path }, answers.story)
-    if (answer.kind === "error") throw new CommandFailure(exitStatus.failed, answer.error)
-    const incident = answer.value
+    const incident = succeeded(await readWitness(api, { method: "GET", path }, answers.story))
     const from = wallTime(incident.since_ms - leadMaxMs)
     const { sources, gaps, clocks } = await gatherHistory(runtimeDirectory, from, api, true)
     const range = { from, until: wallNow() }
@@ -61,8 +59,7 @@ function knownToNodes(sources: readonly Source[], config: ClusterConfig, range: 
 }
 
 async function knownToWitness(api: WitnessApi, range: Range): Promise<Known> {
-  const answer = await readWitness(api, { method: "GET", path: "" }, answers.cluster)
-  if (answer.kind === "error") throw new CommandFailure(exitStatus.failed, answer.error)
-  const witnessed = witnessedIn(answer.value)
+  const answer = succeeded(await readWitness(api, { method: "GET", path: "" }, answers.cluster))
+  const witnessed = witnessedIn(answer)
   return { past: pastOfEvents(witnessed, range), layout: witnessed.layout }
 }

@@ -2,7 +2,7 @@
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
-import { addressWords } from "../../../worker/dashboard/words.ts"
+import { addressWords, percent } from "../../../worker/dashboard/words.ts"
 import type { ServiceOutlook } from "../../core/outlook.ts"
 import type { NodeHealth, NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
@@ -239,7 +239,6 @@ export function failureWords(service: NodeStatus["services"][number]): readonly 
 
 const held = (isHeld: boolean): string => (isHeld ? "held" : "not held")
 const ago = (time: number | undefined): string => (time === undefined ? "-" : duration(time))
-const percent = (value: number | undefined): string => (value === undefined ? "-" : `${value} %`)
 
 function clock(deviation: number | undefined, source: string | undefined): string {
   if (source === undefined) return "-"

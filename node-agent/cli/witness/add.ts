@@ -8,7 +8,7 @@ import { waitingFor } from "../../host/kernel/progress.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { addReceiver, countReceivers } from "../../host/witness/receivers.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
-import { CommandFailure, exitStatus, print, succeeded, warn } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, failure, print, succeeded, warn } from "../../processes/output.ts"
 import { agentOption, askCore, fetchConfiguration } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -56,8 +56,7 @@ That one need not answer if the cluster has one site and all its nodes are up.`,
     const old = active.witness
     const isSame = old !== undefined && isSameUrl(old.url, url) && all.includes(old.publicKey)
     if (old !== undefined && !isSame && !replace)
-      throw new CommandFailure(
-        exitStatus.failed,
+      throw failure(
         `cluster ${active.name} has another witness: ${old.url} with the key ${old.publicKey}, ` +
           `not ${url} with the key ${publicKey}. To replace it, add --replace`,
       )
@@ -130,8 +129,7 @@ async function trust(runtimeDirectory: string): Promise<void> {
     const waited = performance.now() - from
     if (state !== "quarantined" && reason === undefined && (age ?? Number.POSITIVE_INFINITY) <= waited) return
     if (waited > trustTimeout)
-      throw new CommandFailure(
-        exitStatus.failed,
+      throw failure(
         `the cluster has the witness, but this node has no valid reply from it (${reason ?? state}): see quorumbeat status`,
       )
     // With nothing to accept, the command makes the node post.

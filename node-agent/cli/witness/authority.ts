@@ -5,7 +5,7 @@ import { dirname } from "node:path"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { readAuthorities } from "../../host/files/authorities.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
-import { print, usageFailure } from "../../processes/output.ts"
+import { print, valid } from "../../processes/output.ts"
 import type { Options } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { hasText } from "../input.ts"
@@ -57,7 +57,5 @@ export function storeAuthority(text: string, path: string = defaultPaths.witness
 }
 
 function authoritiesIn(path: string): readonly string[] {
-  const read = readAuthorities(path)
-  if (read.kind === "error") throw usageFailure(read.error)
-  return read.value
+  return valid(readAuthorities(path))
 }

@@ -9,7 +9,7 @@ import { shellWord } from "../../../protocol/printable.ts"
 import type { WitnessAccess, WitnessApi } from "../../host/witness/api.ts"
 import { fetchReach } from "../../host/witness/invitation.ts"
 import { packagedWorkerd } from "../../host/witness/workerd.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../../processes/output.ts"
+import { type CommandFailure, failure, usageFailure } from "../../processes/output.ts"
 import type { Options, Values } from "../command-line/description.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { readSecretInput } from "../input.ts"
@@ -173,9 +173,8 @@ async function chooseCluster(
     ({ cluster, url }) => `--cluster ${cluster}${hasOneUrl ? "" : ` --url ${shellWord(url)}`}`,
   )
   if (only !== undefined) throw usageFailure([choiceOf("clusters", options), ...faults].join("\n"))
-  if (faults.length > 0) throw new CommandFailure(exitStatus.failed, faults.join("\n"))
-  throw new CommandFailure(
-    exitStatus.failed,
+  if (faults.length > 0) throw failure(faults.join("\n"))
+  throw failure(
     `the witness has no cluster ${name ?? "yet"} for this credential; \`quorumbeat init INVITATION\` creates one`,
   )
 }

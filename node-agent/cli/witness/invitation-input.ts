@@ -1,28 +1,22 @@
 /** Reads the INVITATION argument of a command. */
 import { existsSync, readFileSync } from "node:fs"
-import type { Result } from "../../../protocol/result.ts"
 import { readSecret } from "../../host/files/key.ts"
 import { type Invitation, parseInvitation } from "../../host/witness/invitation.ts"
-import { usageFailure } from "../../processes/output.ts"
+import { usageFailure, valid } from "../../processes/output.ts"
 import { onTerminal } from "../interruption.ts"
 
 export const invitationNote = `INVITATION is the word that \`quorumbeat witness invite\` prints, a file that contains it, or - for standard input. The last
 two keep it out of the process list and the shell's history.`
 
 export async function readInvitation(argument: string): Promise<Invitation> {
-  return usable(parseInvitation(await textOf(argument)))
+  return valid(parseInvitation(await textOf(argument)))
 }
 
 async function textOf(argument: string): Promise<string> {
   if (argument === "-")
     return process.stdin.isTTY ? onTerminal((ask) => ask("Invitation: ")) : readFileSync(0, "utf8")
-  if (existsSync(argument)) return usable(readSecret(argument))
+  if (existsSync(argument)) return valid(readSecret(argument))
   // Other text is not quoted, because it may be a damaged invitation.
   if (argument.includes("/")) throw usageFailure(`${argument}: no such file`)
   return argument
-}
-
-function usable<T>(result: Result<T, string>): T {
-  if (result.kind === "error") throw usageFailure(result.error)
-  return result.value
 }

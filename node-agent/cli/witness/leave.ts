@@ -6,7 +6,7 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { shellWord } from "../../../protocol/printable.ts"
 import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
-import { CommandFailure, exitStatus, print, succeeded, warn } from "../../processes/output.ts"
+import { exitStatus, failure, print, succeeded, warn } from "../../processes/output.ts"
 import { action } from "../command-line/description.ts"
 import { confirmation, confirmed } from "../operator/action.ts"
 import { clusterHere, findWitness, witnessOptions } from "./client.ts"
@@ -26,8 +26,7 @@ export const deleteAction = action({
     // The configured key is not that of an earlier witness.
     const api = await findWitness(here && isOld ? { name: here.name } : here, values)
     if (here?.name === api.cluster && isSameUrl(api.url, here.witness?.url ?? ""))
-      throw new CommandFailure(
-        exitStatus.failed,
+      throw failure(
         `cluster ${api.cluster} uses the witness ${api.url}; remove or replace it first, or name another with --url`,
       )
     if (!values.yes)

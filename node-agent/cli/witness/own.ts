@@ -1,15 +1,16 @@
 /** Lets commands find the witness that `quorumbeat witness serve` runs on this machine. */
-import { readFileSync } from "node:fs"
 import * as v from "valibot"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { readSecretLine } from "../../host/files/key.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
+import { readOptional } from "../../host/kernel/optional-files.ts"
 import type { WitnessAccess } from "../../host/witness/api.ts"
 import { parsePublicUrl } from "../../host/witness/own/address.ts"
 import { filesIn } from "../../host/witness/own/directory.ts"
 import { tryWorkerd } from "../../host/witness/workerd.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../../processes/output.ts"
+import { failure, usageFailure, valid } from "../../processes/output.ts"
 import type { SavedWitness } from "./saved.ts"
 
 const addressSchema = v.object({
@@ -23,14 +24,11 @@ export function readOwnWitness(): readonly SavedWitness[] {
   const files = filesIn(defaultPaths.ownWitness)
   const credential = readSecretLine(files.credential)
   if (credential.kind === "error") return []
-  try {
-    const address = v.parse(addressSchema, JSON.parse(readFileSync(files.address, "utf8")))
-    const { url, local_url: localUrl, public_key: publicKey } = address
-    return [{ url, localUrl, publicKey, credential: credential.value }]
-  } catch {
-    // Each start writes the file again.
-    return []
-  }
+  const address = parseJsonAs(addressSchema, readOptional(files.address))
+  // Each start writes the file again.
+  if (address === undefined) return []
+  const { url, local_url: localUrl, public_key: publicKey } = address
+  return [{ url, localUrl, publicKey, credential: credential.value }]
 }
 
 /** Throws with the exit status after which systemd does not start the witness again. */
@@ -45,9 +43,8 @@ export function withPublicUrl(access: WitnessAccess, text: string | undefined): 
   if (text === undefined) return access
   if (access.localUrl === undefined)
     throw usageFailure("--public-url is for a witness on this machine; for another one, use --url")
-  const url = parsePublicUrl(text)
-  if (url.kind === "error") throw usageFailure(`--public-url ${text}: ${url.error}`)
-  return { ...access, url: url.value }
+  const url = valid(parsePublicUrl(text), `--public-url ${text}`)
+  return { ...access, url }
 }
 
 export function storeAddress(directory: string, address: v.InferOutput<typeof addressSchema>): void {
@@ -55,6 +52,6 @@ export function storeAddress(directory: string, address: v.InferOutput<typeof ad
   try {
     replaceFileNow(path, `${JSON.stringify(address)}\n`, { mode: 0o600, survives: "content" })
   } catch (cause) {
-    throw new CommandFailure(exitStatus.failed, `${path}: cannot be written: ${reasonOf(cause)}`)
+    throw failure(`${path}: cannot be written: ${reasonOf(cause)}`)
   }
 }

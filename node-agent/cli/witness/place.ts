@@ -2,7 +2,7 @@
 import { oneLine } from "../../../protocol/printable.ts"
 import { locations } from "../../../protocol/witness/place.ts"
 import { placeNote, type RequestedPlace } from "../../host/witness/registration.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
+import { failure } from "../../processes/output.ts"
 import type { Options } from "../command-line/description.ts"
 
 export const locationOption = {
@@ -17,6 +17,6 @@ export const locationOption = {
 /** `answer` is the witness's response to a registration. Fails if the data is in the wrong jurisdiction. */
 export function warnOfPlace(answer: string, requested: RequestedPlace): void {
   const note = placeNote(answer, requested)
-  if (note?.kind === "failed") throw new CommandFailure(exitStatus.failed, note.text)
+  if (note?.kind === "failed") throw failure(note.text)
   if (note !== undefined) process.stderr.write(`${oneLine(note.text)}\n`)
 }

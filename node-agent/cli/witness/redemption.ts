@@ -5,7 +5,7 @@ import { dirname } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { credentialId, type Invitation, redeemInvitation } from "../../host/witness/invitation.ts"
-import { CommandFailure, exitStatus, succeeded, warn } from "../../processes/output.ts"
+import { failure, succeeded, warn } from "../../processes/output.ts"
 import { readSecretInput } from "../input.ts"
 import { isSameUrl, nonceFile, readAllSaved } from "./saved.ts"
 
@@ -36,6 +36,6 @@ function nonceIn(path: string): string {
     replaceFileNow(path, `${nonce}\n`, { mode: 0o600, survives: "replacement" })
     return nonce
   } catch (cause) {
-    throw new CommandFailure(exitStatus.failed, `${path}: cannot be written: ${reasonOf(cause)}`)
+    throw failure(`${path}: cannot be written: ${reasonOf(cause)}`)
   }
 }

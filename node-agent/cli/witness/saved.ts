@@ -2,7 +2,7 @@
  * Saved witnesses, so that commands need no URL and no credential file. A user's are in the home directory,
  * and a node's are next to its `cluster.toml`. Only the owner can read either file.
  */
-import { accessSync, constants, existsSync, mkdirSync, rmSync } from "node:fs"
+import { constants, existsSync, mkdirSync, rmSync } from "node:fs"
 import { homedir } from "node:os"
 import { dirname, join } from "node:path"
 import * as v from "valibot"
@@ -11,9 +11,10 @@ import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { readSecret } from "../../host/files/key.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
+import { canAccess } from "../../host/kernel/optional-files.ts"
 import { credentialId } from "../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../../processes/output.ts"
+import { failure, usageFailure, valid } from "../../processes/output.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { hasText } from "../input.ts"
 import { readOwnWitness } from "./own.ts"
@@ -62,9 +63,8 @@ export function nonceFile({ credential }: SavedWitness, file: string): string {
 /** The most recently saved comes first. */
 export function readSaved(file: string = userFile()): readonly SavedWitness[] {
   if (!existsSync(file)) return []
-  const text = readSecret(file)
-  if (text.kind === "error") throw usageFailure(text.error)
-  const parsed = v.safeParse(fileSchema, text.value)
+  const text = valid(readSecret(file))
+  const parsed = v.safeParse(fileSchema, text)
   if (!parsed.success)
     throw usageFailure(`${file}: the file is damaged; move it away and run \`quorumbeat witness login\``)
   return parsed.output.witnesses.map(({ public_key: publicKey, ...rest }) => ({ ...rest, publicKey }))
@@ -74,7 +74,7 @@ export function readSaved(file: string = userFile()): readonly SavedWitness[] {
 export function readAllSaved(configFile?: string): readonly SavedWitness[] {
   // `configFile` may be an edited copy in another directory.
   const files = [...new Set([nodeFile(configFile), nodeFile()])].filter((file) =>
-    allows(file, constants.R_OK),
+    canAccess(file, constants.R_OK),
   )
   return [...readOwnWitness(), ...readSaved(), ...files.flatMap((file) => readSaved(file))]
 }
@@ -88,16 +88,7 @@ export function savedOnNode({ name, witness }: ClusterConfig, configFile: string
 }
 
 export function isWritable(path: string): boolean {
-  return allows(path, constants.W_OK)
-}
-
-function allows(path: string, mode: number): boolean {
-  try {
-    accessSync(path, mode)
-    return true
-  } catch {
-    return false
-  }
+  return canAccess(path, constants.W_OK)
 }
 
 /** Replaces an earlier credential for the same witness and purpose. Returns the path of the file. */
@@ -142,7 +133,7 @@ export function writeSaved(all: readonly SavedWitness[], file: string): void {
     noteChange(!hasText(file, text))
     replaceFileNow(file, text, { mode: 0o600, survives: "replacement" })
   } catch (cause) {
-    throw new CommandFailure(exitStatus.failed, `${file}: cannot be written: ${reasonOf(cause)}`)
+    throw failure(`${file}: cannot be written: ${reasonOf(cause)}`)
   }
 }
 

@@ -5,7 +5,7 @@
 import { createHash, randomBytes } from "node:crypto"
 import { readSecret } from "../../host/files/key.ts"
 import { meaningfulLines } from "../../host/files/text.ts"
-import { usageFailure, warn } from "../../processes/output.ts"
+import { valid, warn } from "../../processes/output.ts"
 
 /** SHA-256 of the operator's credential, in hexadecimal. */
 export function readCredentialDigest(path: string): string {
@@ -37,7 +37,5 @@ export function readReceiverKeys(path: string): readonly string[] {
 }
 
 function readText(path: string): string {
-  const text = readSecret(path, warn)
-  if (text.kind === "error") throw usageFailure(text.error)
-  return text.value
+  return valid(readSecret(path, warn))
 }

@@ -28,7 +28,7 @@ import {
 } from "../../host/witness/own/certificate.ts"
 import { createSecrets, filesIn } from "../../host/witness/own/directory.ts"
 import { findWorkerd } from "../../host/witness/workerd.ts"
-import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../processes/output.ts"
+import { failure, print, succeeded, usageFailure, warn } from "../../processes/output.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
 import { requireSupportedMachine, storeAddress } from "./own.ts"
 import { readCredentialDigest, readReceiverKeys } from "./secrets.ts"
@@ -111,8 +111,10 @@ export async function servePlain(values: Values<typeof plainOptions>): Promise<n
   }
   requireSupportedMachine(findWorkerd())
   const stateDirectory = values["state-dir"]
-  const lock = orFail(lockStateDirectory(stateDirectory))
-  return orFail(await runEmbeddedWitness({ listen: values.listen, stateDirectory, bindings }, { lock, warn }))
+  const lock = succeeded(lockStateDirectory(stateDirectory))
+  return succeeded(
+    await runEmbeddedWitness({ listen: values.listen, stateDirectory, bindings }, { lock, warn }),
+  )
 }
 
 async function serve(values: Values<typeof serveOptions>): Promise<number> {
@@ -124,7 +126,7 @@ async function serve(values: Values<typeof serveOptions>): Promise<number> {
   requireSupportedMachine(findWorkerd())
 
   const stateDirectory = values["state-dir"]
-  const lock = orFail(lockStateDirectory(stateDirectory))
+  const lock = succeeded(lockStateDirectory(stateDirectory))
   for (const warning of orRefuse(createSecrets(stateDirectory))) warn(warning)
   const files = filesIn(stateDirectory)
   const keys = readWitnessKeys(files.key, existsSync(files.nextKey) ? files.nextKey : undefined)
@@ -132,11 +134,10 @@ async function serve(values: Values<typeof serveOptions>): Promise<number> {
 
   const listen = formatListener(listener)
   const fault = await listenFault(listener)
-  if (fault !== undefined)
-    throw new CommandFailure(exitStatus.failed, `cannot listen on ${listen}: ${fault}; see --listen`)
+  if (fault !== undefined) throw failure(`cannot listen on ${listen}: ${fault}; see --listen`)
   const ownName = /^[a-z\d][a-z\d.-]*$/i.test(hostname()) ? [hostname()] : []
   const hosts = [hostOf(url), hostOf(localUrl(listener)), ...ownName, "localhost"]
-  const tls = operatorCertificate ?? orFail(ensurePinnedCertificate(files, keys, hosts))
+  const tls = operatorCertificate ?? succeeded(ensurePinnedCertificate(files, keys, hosts))
   storeAddress(stateDirectory, {
     url,
     // A CA vouches only for the public name.
@@ -151,7 +152,7 @@ async function serve(values: Values<typeof serveOptions>): Promise<number> {
     manager.tell(true, `serving ${url}`)
   }
   const witness = { listen, stateDirectory, bindings: { ...secrets, ...settings }, tls }
-  return orFail(await runEmbeddedWitness(witness, { lock, warn, onReady }))
+  return succeeded(await runEmbeddedWitness(witness, { lock, warn, onReady }))
 }
 
 function readOperatorCertificate(values: Values<typeof serveOptions>, url: string): Certificate | undefined {
@@ -207,10 +208,5 @@ function originOf(text: string): string {
 /** For problems that need an operator. systemd does not start the witness again after them. */
 function orRefuse<Value>(result: Result<Value, string>, prefix = ""): Value {
   if (result.kind === "error") throw usageFailure(prefix + result.error)
-  return result.value
-}
-
-function orFail<Value>(result: Result<Value, string>): Value {
-  if (result.kind === "error") throw new CommandFailure(exitStatus.failed, result.error)
   return result.value
 }

@@ -8,7 +8,7 @@ import {
   moveCluster,
   registerCluster,
 } from "../../host/witness/registration.ts"
-import { CommandFailure, exitStatus, print, succeeded } from "../../processes/output.ts"
+import { exitStatus, failure, print, succeeded } from "../../processes/output.ts"
 import { putRules, readRulesFile, withFileName } from "../alerts/rules-file.ts"
 import { action, type Options, type Show, type Values } from "../command-line/description.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
@@ -119,8 +119,7 @@ async function register(values: Values<typeof registerOptions>, isJson: boolean)
 async function refuseOtherWitness(api: WitnessApi, wanted: string | undefined): Promise<void> {
   const other = wanted && (await otherKeyAt(api.localUrl ?? api.url, wanted, api.publicKey ?? wanted))
   if (other)
-    throw new CommandFailure(
-      exitStatus.failed,
+    throw failure(
       `another witness answers at ${api.url}: expected the key ${wanted}, found ${other}. ` +
         "To use it, run `quorumbeat witness add INVITATION --replace` on a node",
     )
@@ -128,17 +127,16 @@ async function refuseOtherWitness(api: WitnessApi, wanted: string | undefined): 
 
 async function move(values: Values<typeof moveOptions>, show: Show): Promise<number> {
   const place = { location: values.location, jurisdiction: values.jurisdiction }
-  const moved = await moveCluster(await findWitnessHere(values), place)
-  if (moved.kind === "error") throw new CommandFailure(exitStatus.failed, moved.error)
-  show(moved.value, () => JSON.stringify(moved.value))
+  const moved = succeeded(await moveCluster(await findWitnessHere(values), place))
+  show(moved, () => JSON.stringify(moved))
   return exitStatus.done
 }
 
 async function showKeyStatus(values: Values<typeof accessOptions>): Promise<number> {
   const operator = findOperator(values)
-  const use = await fetchKeyUse(operator.localUrl ?? operator.url, operator.credential, operator.publicKey)
-  if (use.kind === "error") throw new CommandFailure(exitStatus.failed, use.error)
-  const { keys, clusters } = use.value
+  const { keys, clusters } = succeeded(
+    await fetchKeyUse(operator.localUrl ?? operator.url, operator.credential, operator.publicKey),
+  )
   const [previous, next] = keys
   if (next === undefined) {
     print(`the witness has one key, ${previous}`)
@@ -165,8 +163,7 @@ async function applyRules(
 ): Promise<void> {
   const applied = await putRules(api, text)
   if (applied.kind === "error") {
-    throw new CommandFailure(
-      exitStatus.failed,
+    throw failure(
       `the cluster is registered, but its alert rules were not applied: ${withFileName(applied.error, path)}`,
     )
   }

@@ -1,8 +1,10 @@
 /** The memo of a ticket at the witness, which holds the witness's set reports (SPEC RS25, RS26). */
+
+import { parseJson } from "../../../protocol/json.ts"
 import type { Instant, Ticket } from "../../../protocol/units.ts"
 import { type LeaseSummary, ticketLease } from "../../../protocol/witness/lease.ts"
 import { withSets } from "../replicated/in-sync.ts"
-import { asciiJson, parseJson } from "../step/json.ts"
+import { asciiJson } from "../step/json.ts"
 import type { InSyncSet } from "../step/replica.ts"
 import {
   isAtVoters,

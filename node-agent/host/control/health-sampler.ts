@@ -2,9 +2,9 @@
  * Samples the machine's load, memory pressure and clock quality every two seconds. The result is for
  * operators and for placement; no right depends on it.
  */
-import { readFileSync } from "node:fs"
 import { type AdjustedInstant, after, millis } from "../../../protocol/units.ts"
 import { wallNow } from "../kernel/clock.ts"
+import { readOptional } from "../kernel/optional-files.ts"
 import type { HealthSample } from "./messages.ts"
 import { readClockHealth } from "./time-sync.ts"
 
@@ -73,19 +73,10 @@ export function parseMemoryPressure(pressure: string | undefined, meminfo: strin
 }
 
 function readProcessorTimes(): ProcessorTimes {
-  return parseProcessorTimes(readText("/proc/stat") ?? "cpu 0 0 0 0\n")
+  return parseProcessorTimes(readOptional("/proc/stat") ?? "cpu 0 0 0 0\n")
 }
 
 function readMemoryPressure(): number {
-  const pressure = readText("/proc/pressure/memory")
-  return parseMemoryPressure(pressure, pressure ? undefined : readText("/proc/meminfo"))
-}
-
-function readText(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8")
-  } catch {
-    // The kernel does not have this file.
-    return undefined
-  }
+  const pressure = readOptional("/proc/pressure/memory")
+  return parseMemoryPressure(pressure, pressure ? undefined : readOptional("/proc/meminfo"))
 }

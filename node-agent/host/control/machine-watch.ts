@@ -3,6 +3,8 @@
  * memory, cooling, disks and load. Reports a fault once two checks in a row have found it, and reports when
  * all faults have cleared.
  */
+
+import { parseJson } from "../../../protocol/json.ts"
 import type { ControlEvent } from "./messages.ts"
 
 export const watchedChecks = [
@@ -46,7 +48,7 @@ export class MachineWatch {
   }
 
   async #look(): Promise<void> {
-    const rows = rowsIn(await this.#options.check())
+    const rows = parseJson<readonly Row[]>(await this.#options.check())
     if (rows === undefined) return
     // A check that could not tell neither raises a fault nor clears one.
     const wrong = rows.filter(({ id, verdict, unknown }) =>
@@ -63,14 +65,5 @@ export class MachineWatch {
       this.#options.emit({ kind: "machine-checked", fault: undefined })
     this.#seen = now
     this.faults = new Set([...this.faults, ...lasting].filter((id) => now.has(id)))
-  }
-}
-
-function rowsIn(text: string): readonly Row[] | undefined {
-  try {
-    return JSON.parse(text)
-  } catch {
-    // The checks failed, so nothing is known.
-    return undefined
   }
 }

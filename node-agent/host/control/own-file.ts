@@ -5,13 +5,14 @@
  * The file is read only after a change, and parsed only if its text differs.
  */
 
-import { readFileSync, statSync } from "node:fs"
+import { statSync } from "node:fs"
 import { fileDifferences } from "../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { codeOf, reasonOf } from "../../../protocol/result.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { readDocument } from "../files/configuration-document.ts"
 import { loadConfigFile } from "../files/toml-file.ts"
+import { readOptional } from "../kernel/optional-files.ts"
 import type { Configured } from "./active-configuration.ts"
 
 export interface RunningConfiguration {
@@ -72,11 +73,7 @@ export class OwnFile {
 
   #differences(): readonly string[] {
     const { config, text } = this.#running
-    try {
-      if (readFileSync(this.#path, "utf8") === text) return []
-    } catch {
-      // The loader below reports the reason.
-    }
+    if (readOptional(this.#path) === text) return []
     const own = loadConfigFile(this.#path)
     return own.kind === "ok"
       ? fileDifferences(own.value, config, kinds)

@@ -2,10 +2,12 @@
  * `<state dir>/addresses.json`: which configured addresses are the cluster's on this machine, and which the
  * machine had before (SPEC G8.4). It outlasts the mark of an address, the gate's tables and a reboot.
  */
-import { existsSync, readFileSync } from "node:fs"
+import { existsSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
 import { zoned } from "../../../protocol/configuration/address.ts"
+import { parseJsonAs } from "../../../protocol/json.ts"
+import { readOptional } from "../kernel/optional-files.ts"
 import { replaceFile } from "./replace.ts"
 
 const schema = v.array(
@@ -22,11 +24,7 @@ export type RecordedAddress = Readonly<v.InferOutput<typeof schema>[number]>
 /** Empty if there is no file. `undefined` if the file is damaged or cannot be read. */
 export function readAddressRecord(stateDirectory: string): readonly RecordedAddress[] | undefined {
   const path = pathIn(stateDirectory)
-  try {
-    return existsSync(path) ? v.parse(schema, JSON.parse(readFileSync(path, "utf8"))) : []
-  } catch {
-    return undefined
-  }
+  return existsSync(path) ? parseJsonAs(schema, readOptional(path)) : []
 }
 
 /** `address` includes its zone, if it is link-local. */

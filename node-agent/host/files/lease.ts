@@ -16,7 +16,7 @@
  * If its file cannot be written, a service loses its right even though the node still holds it (SPEC H20).
  * `LeaseFiles` therefore reports when write failures start and stop, even while no service is running.
  */
-import { mkdirSync, readdirSync, readFileSync, rmSync, statfsSync } from "node:fs"
+import { mkdirSync, readdirSync, rmSync, statfsSync } from "node:fs"
 import { rm } from "node:fs/promises"
 import { dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -33,6 +33,7 @@ import {
   type ServiceName,
 } from "../../../protocol/units.ts"
 import { monotonicNow, nanosecondsOf } from "../kernel/clock.ts"
+import { readOptional } from "../kernel/optional-files.ts"
 import { removeQuietly, replaceFile, replaceFileNow } from "./replace.ts"
 
 export interface Lease {
@@ -123,12 +124,7 @@ export function closeLeases(directory: string, services: readonly ServiceName[])
  * missing or unreadable.
  */
 export function readLease(directory: string, service: ServiceName): Lease | undefined {
-  let text: string
-  try {
-    text = readFileSync(leaseFilePath(directory, service), "utf8")
-  } catch {
-    return undefined
-  }
+  const text = readOptional(leaseFilePath(directory, service)) ?? ""
   const [deadline = "", epoch] = text.split("\n")
   if (!/^\d+$/.test(deadline) || epoch === undefined) return undefined
   return { epoch, deadline: deadline === "0" ? undefined : adjustedInstant(Number(deadline) / 1e6) }

@@ -32,7 +32,7 @@ export function createFileNow(path: string, content: string, mode: number): void
   flushDirectoryOf(path)
 }
 
-function flushDirectoryOf(path: string): void {
+export function flushDirectoryOf(path: string): void {
   const directory = openSync(dirname(path), "r")
   try {
     fsyncSync(directory)
@@ -49,13 +49,7 @@ export async function replaceFile(
 ): Promise<void> {
   await writeFile(`${path}.new`, content, { mode, flush: survives !== "nothing" })
   await rename(`${path}.new`, path)
-  if (survives !== "replacement") return
-  const directory = await open(dirname(path), "r")
-  try {
-    await directory.sync()
-  } finally {
-    await directory.close()
-  }
+  if (survives === "replacement") await syncDirectory(path)
 }
 
 /**
@@ -68,5 +62,14 @@ export function removeQuietly(path: string): boolean {
     return true
   } catch {
     return false
+  }
+}
+
+export async function syncDirectory(file: string): Promise<void> {
+  const directory = await open(dirname(file), "r")
+  try {
+    await directory.sync()
+  } finally {
+    await directory.close()
   }
 }

@@ -5,13 +5,12 @@
  * Each change ends with a single rename or removal, so the files are consistent after a crash at any point.
  */
 import { existsSync, realpathSync } from "node:fs"
-import { chown, link, open, rename, rm, stat } from "node:fs/promises"
-import { dirname } from "node:path"
+import { chown, link, rename, rm, stat } from "node:fs/promises"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import type { RingKeys } from "../../core/step/ring-keys.ts"
 import { formatRingKey, type RingKey, ringKeyName } from "./cryptography.ts"
 import { readRingKey } from "./key.ts"
-import { replaceFile } from "./replace.ts"
+import { replaceFile, syncDirectory } from "./replace.ts"
 
 export interface StoredRingKeys {
   /** The key for sending comes first. */
@@ -84,13 +83,4 @@ export async function useNextKey(file: string): Promise<void> {
 export async function removePreviousKey(file: string): Promise<void> {
   await rm(previousOf(file), { force: true })
   await syncDirectory(file)
-}
-
-async function syncDirectory(file: string): Promise<void> {
-  const directory = await open(dirname(file), "r")
-  try {
-    await directory.sync()
-  } finally {
-    await directory.close()
-  }
 }

@@ -11,6 +11,7 @@ import { createHash } from "node:crypto"
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import { parseJson } from "../../../protocol/json.ts"
 import { codeOf, reasonOf } from "../../../protocol/result.ts"
 import {
   elapsed,
@@ -73,7 +74,8 @@ function readState(text: string): StateLoad {
     return { kind: "torn", reason: "not two whole lines" }
   }
   if (checksum !== digestLine(record)) return { kind: "torn", reason: "the digest does not match" }
-  const state = parseRecord(record)
+  // The digest matches, so an agent wrote this text. It is only parsed, not checked.
+  const state = parseJson<DurableState>(record)
   if (state === undefined) return { kind: "torn", reason: "not a record" }
   if (state.format !== 1) return { kind: "unreadable", reason: `format ${String(state.format)} is not known` }
   return { kind: "ok", state }
@@ -185,15 +187,6 @@ export class StateWriter {
       void this.#run()
     }, this.#delay)
     this.#delay = Math.min(this.#delay * 2, retryDelayMax)
-  }
-}
-
-/** The digest matches, so an agent wrote this text. It is only parsed, not checked. */
-function parseRecord(record: string): DurableState | undefined {
-  try {
-    return JSON.parse(record)
-  } catch {
-    return undefined
   }
 }
 

@@ -8,9 +8,9 @@ import { instant, nodeId } from "../../../protocol/units.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import type { LinkId, NodeEvent } from "../../core/step/events.ts"
 import { convertState } from "./old-state.ts"
-import type { FlightRecord, RecordSegment, RecordStep } from "./record.ts"
+import type { FlightRecord, RecordSegment } from "./record.ts"
 import type { RecordHeading } from "./recorder.ts"
-import { keptHeaderBytes } from "./step-log.ts"
+import { keptHeaderBytes, type LoggedStep } from "./step-log.ts"
 
 const magic = "quorumbeat flight record 1\n"
 const refusedLength = 0xffff
@@ -30,7 +30,7 @@ export function parseOldRecord(bytes: Buffer): Result<FlightRecord, string> {
     while (!reader.atEnd) {
       const state = reader.block()
       const steps = new Reader(reader.block())
-      const read: RecordStep[] = []
+      const read: LoggedStep[] = []
       while (!steps.atEnd) read.push(readStep(new Reader(steps.block())))
       deserialize(state)
       segments.push({ state: () => convertState(deserialize(state)), steps: read })
@@ -41,7 +41,7 @@ export function parseOldRecord(bytes: Buffer): Result<FlightRecord, string> {
   }
 }
 
-function readStep(reader: Reader): RecordStep {
+function readStep(reader: Reader): LoggedStep {
   const at = instant(reader.double())
   const event = reader.byte() === 1 ? received(reader) : (reader.json() as NodeEvent)
   const opened = reader.bodies()

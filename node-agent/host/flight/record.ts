@@ -4,13 +4,14 @@
  */
 import { deserialize } from "node:v8"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
-import { type Instant, instant } from "../../../protocol/units.ts"
+import { instant } from "../../../protocol/units.ts"
 import type { NodeState } from "../../core/state.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import type { NodeEvent } from "../../core/step/events.ts"
 import { isOldRecord, parseOldRecord } from "./old-record.ts"
 import { convertState } from "./old-state.ts"
 import { type RecordHeading, recordFormat } from "./recorder.ts"
+import type { LoggedStep } from "./step-log.ts"
 
 export interface FlightRecord {
   readonly heading: RecordHeading
@@ -22,18 +23,7 @@ export interface RecordSegment {
    * The state at the beginning of the segment, without keys and cryptography. Each call returns a new copy.
    */
   readonly state: () => NodeState
-  readonly steps: readonly RecordStep[]
-}
-
-export interface RecordStep {
-  readonly at: Instant
-  readonly event: NodeEvent
-  /** Results of the attempts to decrypt the event's datagram. */
-  readonly opened: readonly (Uint8Array | undefined)[]
-  /** The plaintext of the bodies that were sealed for sending. */
-  readonly sealed: readonly Uint8Array[]
-  /** Datagrams hold only their header; the rest is zero. */
-  readonly effects: readonly NodeEffect[]
+  readonly steps: readonly LoggedStep[]
 }
 
 export function parseFlightRecord(bytes: Buffer): Result<FlightRecord, string> {
@@ -51,7 +41,7 @@ export function parseFlightRecord(bytes: Buffer): Result<FlightRecord, string> {
 }
 
 function segmentsOf(lines: readonly string[]): readonly RecordSegment[] {
-  const segments: { readonly state: () => NodeState; readonly steps: RecordStep[] }[] = []
+  const segments: { readonly state: () => NodeState; readonly steps: LoggedStep[] }[] = []
   for (const text of lines) {
     const line: { readonly state: string } | StepLine = JSON.parse(text)
     if ("state" in line) {
@@ -72,7 +62,7 @@ interface StepLine {
   readonly sealed: readonly string[]
 }
 
-function readStep({ at, event, effects, headers, opened, sealed }: StepLine): RecordStep {
+function readStep({ at, event, effects, headers, opened, sealed }: StepLine): LoggedStep {
   const next = headers.values()
   const whole = <Each extends NodeEvent | NodeEffect>(each: Each): Each =>
     "bytes" in each ? { ...each, bytes: datagram(Number(each.bytes), next.next().value ?? "") } : each

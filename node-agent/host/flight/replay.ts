@@ -13,8 +13,8 @@ import type { NodeState } from "../../core/state.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { readDocument } from "../files/configuration-document.ts"
-import type { FlightRecord, RecordSegment, RecordStep } from "./record.ts"
-import { keptHeaderBytes } from "./step-log.ts"
+import type { FlightRecord, RecordSegment } from "./record.ts"
+import { keptHeaderBytes, type LoggedStep } from "./step-log.ts"
 
 export interface Replay {
   readonly steps: number
@@ -65,7 +65,7 @@ function* replaySegment(segment: RecordSegment): Generator<StepDifference> {
 /** One replayed step. `node` is the state after it, and is mutated by the next step. */
 export interface PlayedStep {
   readonly node: NodeState
-  readonly recorded: RecordStep
+  readonly recorded: LoggedStep
   readonly effects: { readonly done: readonly NodeEffect[] } | { readonly broken: string }
   readonly sealed: readonly Uint8Array[]
 }
@@ -88,7 +88,7 @@ export function* playSteps(segment: RecordSegment): Generator<PlayedStep> {
   }
 }
 
-function stepOf(node: NodeState, { event, at }: RecordStep): PlayedStep["effects"] {
+function stepOf(node: NodeState, { event, at }: LoggedStep): PlayedStep["effects"] {
   try {
     return { done: step(node, event, at) }
   } catch (cause) {
@@ -110,7 +110,7 @@ class Player {
     },
   }
 
-  load(recorded: RecordStep): void {
+  load(recorded: LoggedStep): void {
     this.#opened = [...recorded.opened]
     this.sealed = []
   }
@@ -119,7 +119,7 @@ class Player {
 type Found = Omit<StepDifference, "step">
 
 function differencesOf(
-  recorded: RecordStep,
+  recorded: LoggedStep,
   effects: readonly NodeEffect[],
   sealed: readonly Uint8Array[],
 ): readonly Found[] {

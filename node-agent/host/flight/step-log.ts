@@ -14,6 +14,7 @@ export const keptHeaderBytes = 32
 export interface LoggedStep {
   readonly at: Instant
   readonly event: NodeEvent
+  /** In a record that was read back, datagrams hold only their header; the rest is zero. */
   readonly effects: readonly NodeEffect[]
   /** Results of the attempts to decrypt the event's datagram. */
   readonly opened: readonly (Uint8Array | undefined)[]
@@ -191,7 +192,7 @@ function isPlain(step: LoggedStep): step is PlainStep {
   return Math.max(effects.length, opened.length, sealed.length) <= most && effects.every(isRoutine)
 }
 
-function isRoutine(effect: NodeEffect): boolean {
+export function isRoutine(effect: NodeEffect): boolean {
   return effect.kind === "send" || (effect.kind === "write-lease" && effect.deadline !== undefined)
 }
 

@@ -5,10 +5,11 @@
  * `getaddrinfo` cannot be cancelled and occupies a thread, so each name has at most one lookup in progress.
  */
 import { lookup as systemLookup } from "node:dns"
-import { readFileSync } from "node:fs"
 import { isIP, type LookupFunction } from "node:net"
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import { replaceFile } from "../files/replace.ts"
+import { readOptional } from "../kernel/optional-files.ts"
 
 /** The file's name in a state directory. */
 export const addressFileName = "witness-addresses.json"
@@ -111,10 +112,6 @@ export function storedLookup(files: readonly string[]): LookupFunction | undefin
 }
 
 function readAddresses(file: string): Readonly<Record<string, readonly string[]>> {
-  try {
-    return v.parse(fileSchema, JSON.parse(readFileSync(file, "utf8")))
-  } catch {
-    // The first connection replaces a missing or damaged file.
-    return {}
-  }
+  // The first connection replaces a missing or damaged file.
+  return parseJsonAs(fileSchema, readOptional(file)) ?? {}
 }

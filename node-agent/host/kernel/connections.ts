@@ -1,5 +1,4 @@
 /** Finds this host's TCP connections that have only just begun, with sock_diag (linux/inet_diag.h). */
-import { readFileSync } from "node:fs"
 import { addressText } from "../../../protocol/configuration/address.ts"
 import type { Native } from "./native.ts"
 import {
@@ -10,6 +9,7 @@ import {
   netlinkMessage,
   requestFlag,
 } from "./netlink.ts"
+import { readOptional } from "./optional-files.ts"
 
 /**
  * The kernel does not tell a connection's age. So one is considered new if its client has sent at most this
@@ -47,12 +47,8 @@ export function addressesWithNewConnections(native: Native): ReadonlySet<string>
 }
 
 function socketsInUse(file: string): number {
-  try {
-    return Number(/^TCP6?: inuse (\d+)/m.exec(readFileSync(`/proc/self/net/${file}`, "latin1"))?.[1] ?? 0)
-  } catch {
-    // A kernel without IPv6 has no `sockstat6`.
-    return 0
-  }
+  // A kernel without IPv6 has no `sockstat6`.
+  return Number(/^TCP6?: inuse (\d+)/m.exec(readOptional(`/proc/self/net/${file}`) ?? "")?.[1] ?? 0)
 }
 
 /** `struct inet_diag_req`: family, two lengths, extensions, the socket's id, states, tables. */

@@ -12,6 +12,7 @@
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
+import { readOptional } from "./optional-files.ts"
 
 /** A part is missing if the machine does not have it, or the agent may not read it. */
 export interface MachineIdentity {
@@ -92,10 +93,9 @@ function permanentMacs(root: string): readonly string[] | undefined {
 }
 
 function read(directory: string, path: string): string | undefined {
-  try {
-    return readFileSync(join(directory, path), "utf8").replaceAll("\0", "").trim().toLowerCase()
-  } catch {
-    // The machine has no such file, or only root may read it. Weaker evidence is used then.
-    return undefined
-  }
+  // The machine may have no such file, or only root may read it. Weaker evidence is used then.
+  return readOptional(join(directory, path))?.replaceAll("\0", "").trim().toLowerCase()
 }
+
+/** Two processes with the same boot id read the same clocks. */
+export const bootId = (): string => readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim()

@@ -1,10 +1,11 @@
 /** Finds out about a watchdog without opening it, and loads softdog if there is none (SPEC WD1). */
 import { execFile } from "node:child_process"
-import { existsSync, readFileSync } from "node:fs"
+import { existsSync } from "node:fs"
 import { basename } from "node:path"
 import { promisify } from "node:util"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { reasonOf } from "../../../protocol/result.ts"
+import { readOptional } from "./optional-files.ts"
 
 /** A device with another name is a specific one, which softdog must not stand in for. */
 export function lacksWatchdog(device: string | undefined): boolean {
@@ -51,10 +52,6 @@ export function described(
   folder = "/sys/class/watchdog",
 ): string | undefined {
   const name = basename(device) === "watchdog" ? "watchdog0" : basename(device)
-  try {
-    return readFileSync(`${folder}/${name}/${attribute}`, "utf8").trim()
-  } catch {
-    // An old kernel, or a driver that bypasses the watchdog core.
-    return undefined
-  }
+  // Missing on an old kernel, and for a driver that bypasses the watchdog core.
+  return readOptional(`${folder}/${name}/${attribute}`)?.trim()
 }

@@ -5,10 +5,12 @@
  * They are killed before the services are reported, because "stopped" is only true when no start is still
  * running.
  */
-import { existsSync, readdirSync, readFileSync } from "node:fs"
+import { existsSync, readFileSync } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
+import { parseJson } from "../../../protocol/json.ts"
+import { bootId } from "../kernel/machine-identity.ts"
+import { listOptional } from "../kernel/optional-files.ts"
 import {
-  bootId,
   forgetOperation,
   type OperationRecord,
   operationVariable,
@@ -107,13 +109,7 @@ async function readLeader(path: string, timeout: number): Promise<ProcessStat | 
 }
 
 function recordsIn(directory: string): readonly OperationRecord[] {
-  let names: readonly string[]
-  try {
-    names = readdirSync(directory)
-  } catch {
-    return []
-  }
-  return names
+  return listOptional(directory)
     .filter((name) => name.endsWith(".json"))
     .flatMap((name) => {
       const id = name.slice(0, -".json".length)
@@ -127,10 +123,5 @@ function recordsIn(directory: string): readonly OperationRecord[] {
  * `undefined` if the file is torn. Only a power failure does that, so the record belongs to an earlier boot.
  */
 function readRecord(directory: string, id: string): OperationRecord | undefined {
-  const text = readFileSync(recordPath(directory, id), "utf8")
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
+  return parseJson(readFileSync(recordPath(directory, id), "utf8"))
 }

@@ -66,7 +66,6 @@ export const operationsDirectory = (runtimeDirectory: string): string => join(ru
 export const operationVariable = (id: string): string => `QUORUMBEAT_OPERATION=${id}`
 export const recordPath = (directory: string, id: string): string => join(directory, `${id}.json`)
 export const pidPath = (directory: string, id: string): string => join(directory, `${id}.pid`)
-export const bootId = (): string => readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim()
 
 /** A full disk must neither keep a service running nor make a health check fail. */
 const runsUnrecorded: readonly OperationRecord["action"][] = ["stop", "check"]

@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
+import { readOptional } from "../kernel/optional-files.ts"
 
 export interface ProcessStat {
   readonly pid: number
@@ -75,11 +76,7 @@ export function runningProcesses(): readonly ProcessStat[] {
 
 /** The process's initial environment, as `name=value` entries. `undefined` if it cannot be read. */
 export function environmentOf(pid: number): readonly string[] | undefined {
-  try {
-    return readFileSync(`/proc/${pid}/environ`, "utf8").split("\0").slice(0, -1)
-  } catch {
-    return undefined
-  }
+  return readOptional(`/proc/${pid}/environ`)?.split("\0").slice(0, -1)
 }
 
 /**

@@ -6,7 +6,7 @@
  * Linux does not enforce. `su` resets limits, so the sessions and children of known processes count as well.
  */
 import { randomInt } from "node:crypto"
-import { readFileSync } from "node:fs"
+import { readOptional } from "../kernel/optional-files.ts"
 import { type ProcessStat, readStat, runningProcesses } from "./processes.ts"
 
 export interface StartedProcesses {
@@ -60,10 +60,6 @@ export function isAmong(known: StartedProcesses["main"], { pid, startTime }: Pro
 }
 
 function markOf(pid: number): number | undefined {
-  try {
-    return Number(/\slocks +(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, "latin1"))?.[1])
-  } catch {
-    // The process has exited.
-    return undefined
-  }
+  const limits = readOptional(`/proc/${pid}/limits`, "latin1")
+  return limits === undefined ? undefined : Number(/\slocks +(\d+)/m.exec(limits)?.[1])
 }

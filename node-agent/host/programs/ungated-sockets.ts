@@ -4,9 +4,9 @@
  *
  * Processes are read asynchronously, because one that waits for a disk can block its readers.
  */
-import { readFileSync } from "node:fs"
 import { readdir, readFile, readlink } from "node:fs/promises"
 import { attempt, type Native } from "../kernel/native.ts"
+import { readOptional } from "../kernel/optional-files.ts"
 import { readOnce } from "../kernel/readings.ts"
 import { parseStat } from "./processes.ts"
 
@@ -49,13 +49,9 @@ export function ungatedSockets(): UngatedSockets {
 }
 
 function rowsOf(table: string): readonly (readonly string[])[] {
-  try {
-    const lines = readFileSync(`/proc/net/${table}`, "latin1").split("\n")
-    return lines.slice(1, -1).map((line) => line.trim().split(/ +/))
-  } catch {
-    // The kernel has no sockets of this family.
-    return []
-  }
+  // The kernel may have no sockets of this family.
+  const lines = readOptional(`/proc/net/${table}`, "latin1")?.split("\n") ?? []
+  return lines.slice(1, -1).map((line) => line.trim().split(/ +/))
 }
 
 export async function findSocketUser(

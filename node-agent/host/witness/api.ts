@@ -1,5 +1,6 @@
 /** The command line's client for the witness's operator API. Each error is one line that says what to do. */
 import type { GenericSchema } from "valibot"
+import { parseJson } from "../../../protocol/json.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { after, millis } from "../../../protocol/units.ts"
 import { edgeFault, pathAdvice } from "../../verdict/advice/path-advice.ts"
@@ -195,11 +196,7 @@ const messageCharactersMax = 16_384
 
 /** The witness's error message, as one line. */
 export function refusalOf(status: number, text: string): string {
-  try {
-    const { error } = JSON.parse(text) as { error?: { message?: string } }
-    if (typeof error?.message === "string") return error.message.slice(0, messageCharactersMax)
-  } catch {
-    // Not JSON from the witness, for example an error page of a proxy.
-  }
+  const message = parseJson<{ error?: { message?: unknown } }>(text)?.error?.message
+  if (typeof message === "string") return message.slice(0, messageCharactersMax)
   return `status ${status}: ${text.trim().slice(0, 300)}`
 }

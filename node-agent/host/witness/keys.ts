@@ -5,6 +5,7 @@
 
 import { compactVerify, importJWK } from "jose"
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { nameSchema } from "../../../protocol/witness/schemas.ts"
 import { keysType, signatureAlgorithm } from "../../../protocol/witness/summaries.ts"
@@ -37,7 +38,7 @@ export async function fetchWitnessKeys(url: string, known?: string): Promise<Res
   })
   if (answer.kind === "error") return answer
   const { isOk, status, text } = answer.value
-  const read = isOk ? parsed(answerSchema, text) : undefined
+  const read = isOk ? parseJsonAs(answerSchema, text) : undefined
   if (read === undefined) return err(`${url}: no witness found (status ${status}), or the witness is too old`)
   const { public_key: first, keys = [] } = read
   const trusted = known ?? first
@@ -57,7 +58,7 @@ export async function fetchWitnessKeys(url: string, known?: string): Promise<Res
 export async function otherKeyAt(url: string, wanted: string, known: string): Promise<string | undefined> {
   const path = `${url.replace(/\/+$/, "")}/v1/witness`
   const answer = await fetchWitness(path, { method: "GET", publicKey: known })
-  const read = answer.kind === "ok" ? parsed(answerSchema, answer.value.text) : undefined
+  const read = answer.kind === "ok" ? parseJsonAs(answerSchema, answer.value.text) : undefined
   if (read === undefined || read.public_key === wanted) return undefined
   for (const list of read.keys ?? []) if ((await keysIn(list, wanted)) !== undefined) return undefined
   return read.public_key
@@ -91,7 +92,7 @@ export async function fetchKeyUse(
   const answer = await fetchWitness(path, { method: "GET", headers, publicKey })
   if (answer.kind === "error") return answer
   const { isOk, status, text } = answer.value
-  const page = isOk ? parsed(useSchema, text) : undefined
+  const page = isOk ? parseJsonAs(useSchema, text) : undefined
   if (page === undefined) return err(`${url}: refused: ${refusalOf(status, text)}`)
   const { public_keys: keys, clusters, next } = page
   if (next === undefined) return ok({ keys, clusters })
@@ -106,19 +107,9 @@ async function keysIn(list: string, trusted: string): Promise<readonly string[] 
     const key = await importJWK({ kty: "OKP", crv: "Ed25519", x: trusted }, signatureAlgorithm)
     const { payload, protectedHeader } = await compactVerify(list, key, { algorithms: [signatureAlgorithm] })
     if (protectedHeader.typ !== keysType) return undefined
-    return parsed(listSchema, Buffer.from(payload).toString("utf8"))?.public_keys
+    return parseJsonAs(listSchema, Buffer.from(payload).toString("utf8"))?.public_keys
   } catch {
     // Not signed, or not with this key.
-    return undefined
-  }
-}
-
-function parsed<T>(schema: v.GenericSchema<unknown, T>, text: string): T | undefined {
-  try {
-    const result = v.safeParse(schema, JSON.parse(text))
-    return result.success ? result.output : undefined
-  } catch {
-    // Something else responded, for example a proxy.
     return undefined
   }
 }

@@ -1,6 +1,6 @@
 /** The name servers that resolve the witness's name on this machine. */
-import { readFileSync } from "node:fs"
 import { isIP } from "node:net"
+import { readOptional } from "../kernel/optional-files.ts"
 
 export function nameServers(): readonly string[] {
   // systemd-resolved forwards to the servers in its own file.
@@ -10,11 +10,6 @@ export function nameServers(): readonly string[] {
 }
 
 function listedIn(path: string): readonly string[] {
-  try {
-    const lines = readFileSync(path, "utf8").matchAll(/^nameserver\s+([\da-f.:]+)/gim)
-    return [...lines].flatMap(([, each = ""]) => (isIP(each) ? each : []))
-  } catch {
-    // The resolver cannot use the file either.
-    return []
-  }
+  const lines = readOptional(path)?.matchAll(/^nameserver\s+([\da-f.:]+)/gim) ?? []
+  return [...lines].flatMap(([, each = ""]) => (isIP(each) ? each : []))
 }

@@ -5,6 +5,7 @@
 import * as v from "valibot"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { registrationOf } from "../../../protocol/configuration/registration.ts"
+import { parseJson } from "../../../protocol/json.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { askWitness, callWitness, refusalOf, type WitnessAccess, type WitnessApi } from "./api.ts"
 import { packedOutline } from "./outline.ts"
@@ -80,7 +81,7 @@ interface PlaceNote {
 
 /** Derives a note for the operator about the object's placement from the response to a registration. */
 export function placeNote(text: string, requested: RequestedPlace): PlaceNote | undefined {
-  const answer = v.safeParse(answerSchema, objectOf(text))
+  const answer = v.safeParse(answerSchema, parseJson(text))
   if (!answer.success) return undefined
   const { created, location, jurisdiction, near } = answer.output
   if (requested.jurisdiction !== undefined && jurisdiction !== requested.jurisdiction)
@@ -104,15 +105,6 @@ export function placeNote(text: string, requested: RequestedPlace): PlaceNote | 
 
 function advice(text: string): PlaceNote {
   return { kind: "advice", text }
-}
-
-function objectOf(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    // Something else responded, for example a proxy.
-    return undefined
-  }
 }
 
 function queryOf(place: RequestedPlace): string {

@@ -1,8 +1,9 @@
 /** Stores the last known `nodelist` of the witness, so that a node can start without it (SPEC QD11). */
-import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
+import { readOptional } from "../../host/kernel/optional-files.ts"
 import type { VoteState } from "../vote/state.ts"
 import type { Enrolment } from "./enrolment.ts"
 
@@ -24,7 +25,8 @@ const fileSchema = v.object({
 /** The configuration is the stored one or the token's, whichever is newer. */
 export function readAgreement(place: AgreementPlace): Agreement {
   const { enrolment } = place
-  const file = storedIn(pathOf(place))
+  // Without a valid file, the node agrees on nothing until the witness has answered.
+  const file = parseJsonAs(fileSchema, readOptional(pathOf(place)))
   const stored = file?.witness === enrolment.witness ? file : undefined
   const { version, checksum } =
     stored !== undefined && stored.version >= enrolment.version ? stored : enrolment
@@ -40,13 +42,4 @@ export function storeAgreement(place: AgreementPlace, { configuration, agreed }:
 
 function pathOf({ stateDirectory, enrolment, node }: AgreementPlace): string {
   return join(stateDirectory, `${enrolment.cluster}-${node}.nodelist`)
-}
-
-function storedIn(path: string): v.InferOutput<typeof fileSchema> | undefined {
-  try {
-    return v.parse(fileSchema, JSON.parse(readFileSync(path, "utf8")))
-  } catch {
-    // Missing or damaged. The node then agrees on nothing until the witness has answered.
-    return undefined
-  }
 }

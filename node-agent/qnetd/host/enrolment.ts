@@ -10,6 +10,7 @@ import { createHash, createPrivateKey, hkdfSync, randomBytes } from "node:crypto
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { nameSchema, wholeSchema, witnessIdSchema } from "../../../protocol/witness/schemas.ts"
 import { type NodeKey, readSecret } from "../../host/files/key.ts"
@@ -45,7 +46,7 @@ export function readEnrolments(directory: string): Result<readonly Enrolment[], 
     const path = join(directory, name)
     const text = readSecret(path)
     if (text.kind === "error") return text
-    const enrolment = parse(text.value)
+    const enrolment = parseJsonAs(enrolmentSchema, text.value)
     if (enrolment === undefined)
       return err(`${path}: not a file of this program; run \`quorumbeat qnetd install TOKEN\` again`)
     enrolments.push(enrolment)
@@ -63,7 +64,8 @@ export function writeEnrolment(
     return err("the cluster's name at the witness is not a valid name")
   const path = join(directory, `${enrolment.cluster}${ending}`)
   const present = readSecret(path)
-  const owner = present.kind === "ok" ? parse(present.value)?.corosync_cluster : undefined
+  const owner =
+    present.kind === "ok" ? parseJsonAs(enrolmentSchema, present.value)?.corosync_cluster : undefined
   if (owner !== undefined && owner !== enrolment.corosync_cluster)
     return err(`${path}: belongs to the Corosync cluster ${owner}; delete it if that cluster is gone`)
   try {
@@ -112,16 +114,6 @@ function namesIn(directory: string): readonly string[] {
   }
 }
 
-function parse(text: string): Enrolment | undefined {
-  try {
-    const parsed = v.safeParse(enrolmentSchema, JSON.parse(text))
-    return parsed.success ? parsed.output : undefined
-  } catch {
-    // Not JSON.
-    return undefined
-  }
-}
-
 const prefix = "qbq1"
 const sumBytes = 3
 
@@ -139,7 +131,7 @@ export function readToken(text: string): Result<Enrolment, string> {
     )
   const bytes = Buffer.from(text.slice(prefix.length), "base64url")
   const [sum, body] = [bytes.subarray(0, sumBytes), bytes.subarray(sumBytes)]
-  const enrolment = sum.equals(sumOf(body)) ? parse(body.toString("utf8")) : undefined
+  const enrolment = sum.equals(sumOf(body)) ? parseJsonAs(enrolmentSchema, body.toString("utf8")) : undefined
   return enrolment === undefined ? err("the token is incomplete or corrupted; copy it again") : ok(enrolment)
 }
 

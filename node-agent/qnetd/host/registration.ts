@@ -1,5 +1,6 @@
 /** Registers a Corosync cluster with a witness: its nodes, each with the key derived from the secret. */
 import * as v from "valibot"
+import { parseJson } from "../../../protocol/json.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
 import {
@@ -61,7 +62,7 @@ export async function registerCorosync(
   const content = { version, checksum, sites: [site], tickets: [], nodes, ...settings }
   const put = await putRegistration(api, content, {})
   if (put.kind === "error") return put
-  const answer = v.safeParse(answerSchema, objectOf(put.value))
+  const answer = v.safeParse(answerSchema, parseJson(put.value))
   if (!answer.success)
     return err(`${url}: expected the answer of a witness, found ${put.value.slice(0, 100)}`)
   const { witness, public_key: first } = answer.output
@@ -91,7 +92,7 @@ export async function lookUp(api: WitnessApi): Promise<Result<Registered | undef
   const { status, isOk, text } = answer.value
   if (status === 404) return ok(undefined)
   if (!isOk) return err(`${api.url}: refused: ${refusalOf(status, text)}`)
-  const registered = v.safeParse(registeredSchema, objectOf(text))
+  const registered = v.safeParse(registeredSchema, parseJson(text))
   return registered.success
     ? ok(registered.output)
     : err(`${api.url}: expected the answer of a witness, found ${text.slice(0, 100)}`)
@@ -135,13 +136,4 @@ function entriesOf(keys: Pick<Enrolment, "secret" | "cluster">, nodes: readonly 
     public_key: nodeKeyOf(keys, id).publicKey,
     votes: 1,
   }))
-}
-
-function objectOf(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    // Another program answered, for example a proxy.
-    return undefined
-  }
 }

@@ -21,6 +21,7 @@ import {
   type Request,
   readRequest,
 } from "../protocol/requests.ts"
+import { sameCorosyncRing } from "../vote/state.ts"
 
 export interface SessionOptions {
   /** Names of the clusters that this service knows. */
@@ -105,7 +106,8 @@ export function step(session: Session, event: SessionEvent, options: SessionOpti
 
 /** Pushes the vote, unless the client has moved to another ring meanwhile. */
 function decided(session: Session, { ring, vote }: Extract<SessionEvent, { kind: "decided" }>): SessionStep {
-  if (session.phase !== "ready" || !sameRing(session.device.ring, ring)) return { session, effects: [] }
+  if (session.phase !== "ready" || !sameCorosyncRing(session.device.ring, ring))
+    return { session, effects: [] }
   const pushes = session.pushes + 1
   return {
     session: { ...session, pushes, device: { ...session.device, answered: { ring, vote } } },
@@ -249,11 +251,7 @@ function report(device: Device): readonly SessionEffect[] {
 
 /** The vote that was sent to corosync-qdevice for its current ring. */
 function knownVote({ answered, ring }: Device): Vote | undefined {
-  return answered !== undefined && sameRing(answered.ring, ring) ? answered.vote : undefined
-}
-
-export function sameRing(a: CorosyncRing, b: CorosyncRing): boolean {
-  return a.node === b.node && a.sequence === b.sequence
+  return answered !== undefined && sameCorosyncRing(answered.ring, ring) ? answered.vote : undefined
 }
 
 function isHeartbeat(heartbeat: number): boolean {

@@ -2,10 +2,10 @@
  * A command with `notify = true` is called like keepalived's notify scripts (SPEC S43). Such a script sets a
  * state that may outlast a reboot, so it is also called on nodes that never ran the service.
  */
-import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
+import { readOptional } from "../../host/kernel/optional-files.ts"
 import { NotBegun } from "../../host/programs/outcome.ts"
 import type { Change, DriverContext } from "../context.ts"
 import { ProgramResource, type Programs } from "../program.ts"
@@ -36,12 +36,8 @@ class NotifyScripts {
     this.#config = config
     this.#context = context
     this.#path = join(context.runtimeDirectory, `${context.service}~${config.name}.notified`)
-    try {
-      const [agent, state] = readFileSync(this.#path, "utf8").split(" ")
-      if (agent === this.#agent && context.isActivated?.() !== true) this.#state = state
-    } catch {
-      // No script has been called since the boot.
-    }
+    const [agent, state] = readOptional(this.#path)?.split(" ") ?? []
+    if (agent === this.#agent && context.isActivated?.() !== true) this.#state = state
   }
 
   async start(change: Change): Promise<number> {

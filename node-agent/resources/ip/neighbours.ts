@@ -8,6 +8,7 @@
  */
 import { close } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
+import { sameBytes } from "../../../protocol/bytes.ts"
 import { addressBytes, addressText } from "../../../protocol/configuration/address.ts"
 import { filterSocket } from "../../host/datagrams/native-socket.ts"
 import { decide, passAll, passNone, sentFrom } from "../../host/datagrams/socket-filter.ts"
@@ -162,7 +163,7 @@ export class Neighbours {
   claimants(): readonly string[] {
     return this.#claims
       .take()
-      .filter((claimant) => !same(claimant, this.#on.hardwareAddress))
+      .filter((claimant) => !sameBytes(claimant, this.#on.hardwareAddress))
       .map(hardwareText)
   }
 
@@ -229,7 +230,7 @@ export class Neighbours {
 
 /** Whether both readings show the same interface and hardware address, and no loss of carrier in between. */
 export function isUnchanged(before: NetworkInterface, after: NetworkInterface): boolean {
-  const isSame = before.index === after.index && same(before.hardwareAddress, after.hardwareAddress)
+  const isSame = before.index === after.index && sameBytes(before.hardwareAddress, after.hardwareAddress)
   return isSame && before.carrierChanges === after.carrierChanges
 }
 
@@ -278,10 +279,6 @@ function checksum(all: Buffer): number {
   for (let at = 0; at < all.length; at += 2) sum += all.readUInt16BE(at)
   while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16)
   return ~sum & 0xffff
-}
-
-function same(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, index) => byte === b[index])
 }
 
 function hardwareText(address: Uint8Array): string {

@@ -2,7 +2,6 @@
  * Conflicts between a virtual IP and the machine's routes (SPEC G8.7, G8.8). The results are the same whether
  * or not the machine has the address at the moment. The functions throw `NativeFailure`.
  */
-import { readFileSync } from "node:fs"
 import { addressBytes, isLinkLocal } from "../../../protocol/configuration/address.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import {
@@ -14,6 +13,7 @@ import {
   samePrefix,
 } from "../../host/kernel/interface.ts"
 import type { Native } from "../../host/kernel/native.ts"
+import { readOptional } from "../../host/kernel/optional-files.ts"
 import { readOnce } from "../../host/kernel/readings.ts"
 import { anywhere, hasPolicyRouting, type Route, routeTo } from "../../host/kernel/routes.ts"
 import type { ClusterHost } from "../context.ts"
@@ -112,13 +112,9 @@ export function filteredClients(
 
 /** A sysctl of an interface. `NaN` if it cannot be read. */
 export function interfaceSetting(family: "ipv4" | "ipv6", device: string, name: string): number {
-  try {
-    const path = `/proc/sys/net/${family}/conf/${device}/${name}`
-    return readOnce(path, () => Number(readFileSync(path, "utf8")))
-  } catch {
-    // The interface is gone, or /proc is hidden.
-    return Number.NaN
-  }
+  const path = `/proc/sys/net/${family}/conf/${device}/${name}`
+  // NaN if the interface is gone, or /proc is hidden.
+  return readOnce(path, () => Number(readOptional(path)))
 }
 
 function ownNetworks(native: Native, on: NetworkInterface) {

@@ -5,9 +5,9 @@
  * With `fencing resource-and-stonith`, a primary that loses its peer suspends I/O until the peer is reported
  * as fenced. This driver resumes I/O once the peer has left the in-sync set.
  */
-import { readFileSync } from "node:fs"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
+import { readOptional } from "../../host/kernel/optional-files.ts"
 import { ask, outputOf } from "../../host/programs/query.ts"
 import type { DriverContext } from "../context.ts"
 import type { Progress, ReplicaResource } from "../replica.ts"
@@ -253,16 +253,9 @@ class DrbdReplica extends ScriptedReplica {
 
 /** The state of all DRBD devices, without the counters that change with each write. */
 function stateOfDrbd(): string {
-  try {
-    return (
-      readFileSync("/proc/drbd", "utf8")
-        .match(/^ *\d+: .*/gm)
-        ?.join("\n") ?? ""
-    )
-  } catch {
-    // The module is not loaded.
-    return ""
-  }
+  // The file is missing until the module is loaded.
+  const devices = readOptional("/proc/drbd")?.match(/^ *\d+: .*/gm) ?? []
+  return devices.join("\n")
 }
 
 /** Matches if a connection was dropped or I/O is suspended. */

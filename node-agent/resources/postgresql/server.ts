@@ -4,10 +4,11 @@
  * each of them has its own session and process group.
  */
 import { spawn } from "node:child_process"
-import { readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs"
+import { readdirSync, readlinkSync, realpathSync } from "node:fs"
 import { basename, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { readStat } from "../../host/programs/processes.ts"
+import { listOptional, readOptional } from "../../host/kernel/optional-files.ts"
+import { readStat, sendSignal } from "../../host/programs/processes.ts"
 import { readOwned } from "./owner.ts"
 import { readControlFile } from "./standby/control-file.ts"
 
@@ -74,7 +75,7 @@ export async function killServer(data: string, timeLimit: number): Promise<boole
     const processes = processesAt(folder)
     if (processes.length === 0 || (waited >= exitTimeout && processes.every(isHungAfterKill))) return true
     signalServer(data, "SIGKILL")
-    for (const pid of processes) signal(pid, "SIGKILL")
+    for (const pid of processes) sendSignal(pid, "SIGKILL")
     await sleep(poll)
   }
   return false
@@ -97,7 +98,7 @@ function isHungAfterKill(pid: number): boolean {
 /** Sends a signal to the postmaster, if it is running. */
 export function signalServer(data: string, name: NodeJS.Signals): void {
   const pid = runningServer(data)?.pid
-  if (pid !== undefined) signal(pid, name)
+  if (pid !== undefined) sendSignal(pid, name)
 }
 
 /**
@@ -107,7 +108,7 @@ export function signalServer(data: string, name: NodeJS.Signals): void {
 export function isVacant(data: string): boolean {
   const processes = processesAt(realPathOf(data))
   const areOrphans = processes.every((pid) => fileOf(pid, "cmdline").startsWith("postgres: "))
-  if (areOrphans) for (const pid of processes) signal(pid, "SIGKILL")
+  if (areOrphans) for (const pid of processes) sendSignal(pid, "SIGKILL")
   return processes.length === 0
 }
 
@@ -127,7 +128,7 @@ function processOf(data: string, kind: keyof typeof titles): number | undefined 
 /** Returns whether there is such a process. */
 export function signalProcess(data: string, kind: keyof typeof titles, name: NodeJS.Signals): boolean {
   const pid = processOf(data, kind)
-  if (pid !== undefined) signal(pid, name)
+  if (pid !== undefined) sendSignal(pid, name)
   return pid !== undefined
 }
 
@@ -163,26 +164,16 @@ export class Activity {
 }
 
 function openFilesOf(pid: number): readonly string[] {
-  try {
-    return readdirSync(`/proc/${pid}/fd`).map((descriptor) => linkOf(pid, `fd/${descriptor}`))
-  } catch {
-    // The process has exited.
-    return []
-  }
+  return listOptional(`/proc/${pid}/fd`).map((descriptor) => linkOf(pid, `fd/${descriptor}`))
 }
 
 function fileOf(pid: number, name: "cmdline" | "io" | "status"): string {
-  try {
-    return readFileSync(`/proc/${pid}/${name}`, "utf8")
-  } catch {
-    // The process has exited.
-    return ""
-  }
+  return readOptional(`/proc/${pid}/${name}`) ?? ""
 }
 
 /** Sends a signal to a process, if it belongs to the server. */
 export function signalPid(data: string, pid: number, name: NodeJS.Signals): void {
-  if (isServerIn(pid, realPathOf(data))) signal(pid, name)
+  if (isServerIn(pid, realPathOf(data))) sendSignal(pid, name)
 }
 
 function processesAt(folder: string): readonly number[] {
@@ -216,13 +207,5 @@ function realPathOf(data: string): string {
   } catch {
     // The data directory does not exist yet, so no process uses it.
     return data
-  }
-}
-
-function signal(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(pid, name)
-  } catch {
-    // The process has exited.
   }
 }

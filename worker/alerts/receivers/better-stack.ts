@@ -5,6 +5,7 @@
  */
 
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import { oneLine } from "../../../protocol/printable.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, truncated } from "../text.ts"
@@ -17,7 +18,7 @@ import {
   textSetting,
   urlSetting,
 } from "./kind.ts"
-import { bodyAs, delivered, reasonOf } from "./outcome.ts"
+import { delivered, reasonOf } from "./outcome.ts"
 
 export const betterStackSchema = tableOf({
   name: nameSetting,
@@ -85,7 +86,7 @@ export const betterStack: ReceiverKind<Settings> = {
     )
   },
   outcome(answer) {
-    if (answer.status === 201) return delivered(answer, bodyAs(answer, answerSchema)?.data.id)
+    if (answer.status === 201) return delivered(answer, parseJsonAs(answerSchema, answer.body)?.data.id)
     // The incident was already acknowledged or resolved in Better Stack.
     return answer.status === 409
       ? { kind: "delivered", reason: reasonOf(answer), reference: undefined }

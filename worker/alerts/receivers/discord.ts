@@ -3,12 +3,13 @@
  * Discord report whether the message was stored, and with which id.
  */
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import type { Notification, RequestContext } from "../notification.ts"
 import { retryAfterSecondsMs } from "../retry-after.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, headline, isoTime, markdownEscape, symbolOf, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
-import { bodyAs, delivered, reasonOf } from "./outcome.ts"
+import { delivered, reasonOf } from "./outcome.ts"
 
 export const discordSchema = tableOf({
   name: nameSetting,
@@ -63,14 +64,14 @@ export const discord: ReceiverKind<Settings> = {
   },
   outcome(answer) {
     const { status } = answer
-    if (status === 200 || status === 204) return delivered(answer, bodyAs(answer, answerSchema)?.id)
+    if (status === 200 || status === 204) return delivered(answer, parseJsonAs(answerSchema, answer.body)?.id)
     if (status === 429) {
-      const asked = retryAfterSecondsMs(bodyAs(answer, rateSchema)?.retry_after)
+      const asked = retryAfterSecondsMs(parseJsonAs(rateSchema, answer.body)?.retry_after)
       return asked === undefined
         ? undefined
         : { kind: "throttled", reason: reasonOf(answer), retryAfterMs: asked }
     }
-    const code = status === 404 ? bodyAs(answer, faultSchema)?.code : undefined
+    const code = status === 404 ? parseJsonAs(faultSchema, answer.body)?.code : undefined
     if (code === unknownMessage) return { kind: "transient", reason: reasonOf(answer), reference: null }
     // The webhook or its channel was deleted. Discord asks not to call it again, and blocks senders that do.
     return code === undefined

@@ -1,5 +1,6 @@
 /** incident.io, HTTP alert source. There is one alert per deduplication key, which is firing or resolved. */
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, markdownEscape, truncated } from "../text.ts"
 import {
@@ -11,7 +12,7 @@ import {
   textSetting,
   urlSetting,
 } from "./kind.ts"
-import { bodyAs, delivered } from "./outcome.ts"
+import { delivered } from "./outcome.ts"
 
 export const incidentIoSchema = tableOf({
   name: nameSetting,
@@ -73,7 +74,7 @@ export const incidentIo: ReceiverKind<Settings> = {
   },
   outcome(answer) {
     return answer.status === 202
-      ? delivered(answer, bodyAs(answer, answerSchema)?.deduplication_key)
+      ? delivered(answer, parseJsonAs(answerSchema, answer.body)?.deduplication_key)
       : undefined
   },
 }

@@ -4,6 +4,7 @@
  * replace the message silently; older ones show a second message.
  */
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import type { Notification, RequestContext } from "../notification.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, truncatedBytes } from "../text.ts"
@@ -17,7 +18,7 @@ import {
   textSetting,
   urlSetting,
 } from "./kind.ts"
-import { bodyAs, delivered } from "./outcome.ts"
+import { delivered } from "./outcome.ts"
 
 export const ntfySchema = withCredentials(
   tableOf({
@@ -61,7 +62,7 @@ export const ntfy: ReceiverKind<Settings> = {
     return jsonPost(joined(url, ""), text, authorization(credentials))
   },
   outcome(answer) {
-    const sent = answer.status === 200 ? bodyAs(answer, answerSchema) : undefined
+    const sent = answer.status === 200 ? parseJsonAs(answerSchema, answer.body) : undefined
     return sent && delivered(answer, sent.sequence_id || sent.id)
   },
 }

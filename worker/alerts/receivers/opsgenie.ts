@@ -5,12 +5,13 @@
  */
 
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import { oneLine } from "../../../protocol/printable.ts"
 import type { Severity } from "../../../protocol/witness/summaries.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, truncated } from "../text.ts"
 import { joined, jsonPost, nameSetting, type ReceiverKind, secretSetting, urlSetting } from "./kind.ts"
-import { bodyAs, delivered } from "./outcome.ts"
+import { delivered } from "./outcome.ts"
 
 export const opsgenieSchema = tableOf({
   name: nameSetting,
@@ -86,7 +87,9 @@ export const opsgenie: ReceiverKind<Settings> = {
     return jsonPost(joined(url, "v2/alerts"), body, headers)
   },
   outcome(answer) {
-    return answer.status === 202 ? delivered(answer, bodyAs(answer, answerSchema)?.requestId) : undefined
+    return answer.status === 202
+      ? delivered(answer, parseJsonAs(answerSchema, answer.body)?.requestId)
+      : undefined
   },
 }
 

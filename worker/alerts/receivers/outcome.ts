@@ -3,7 +3,6 @@
  * may come from a proxy by accident. Redirects are not followed, because nothing has checked where they lead.
  */
 
-import * as v from "valibot"
 import { oneLine } from "../../../protocol/printable.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { HttpAnswer, Outcome } from "../notification.ts"
@@ -41,22 +40,6 @@ export function delivered(answer: Answered, reference?: string): Outcome {
 export function reasonOf({ status, body }: Answered): string {
   const excerpt = status >= 200 && status < 300 ? "" : truncated(oneLine(body), excerptMax)
   return excerpt === "" ? `status ${status}` : `status ${status}: ${excerpt}`
-}
-
-/** Reads a JSON body; `undefined` if it does not match the schema. Never throws. */
-export function bodyAs<Schema extends v.GenericSchema>(
-  { body }: Answered,
-  schema: Schema,
-): v.InferOutput<Schema> | undefined {
-  let value: unknown
-  try {
-    value = JSON.parse(body)
-  } catch {
-    // Not JSON, for example a proxy's error page, a truncated body, or an empty body.
-    return undefined
-  }
-  const parsed = v.safeParse(schema, value)
-  return parsed.success ? parsed.output : undefined
 }
 
 function movedReason({ status, headers }: Answered): string {

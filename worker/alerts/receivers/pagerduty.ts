@@ -4,12 +4,13 @@
  */
 
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import { oneLine } from "../../../protocol/printable.ts"
 import type { Notification, RequestContext } from "../notification.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, isoTime, truncated } from "../text.ts"
 import { joined, jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
-import { bodyAs, delivered, reasonOf } from "./outcome.ts"
+import { delivered, reasonOf } from "./outcome.ts"
 
 export const pagerdutySchema = tableOf({
   name: nameSetting,
@@ -46,7 +47,7 @@ export const pagerduty: ReceiverKind<Settings> = {
     return jsonPost(address, fitting([body(50), body(0)], pagerdutyLimits.body))
   },
   outcome(answer) {
-    const body = bodyAs(answer, answerSchema)
+    const body = parseJsonAs(answerSchema, answer.body)
     if (answer.status === 202) return delivered(answer, body?.dedup_key)
     if (answer.status !== 400) return undefined
     // A wrong routing key has the same status as a bad message, but a minimal message would not help.

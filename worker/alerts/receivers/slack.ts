@@ -6,12 +6,13 @@
  * All text is plain text, because Slack's own format has no way to escape its asterisks and underscores.
  */
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import type { Notification, RequestContext } from "../notification.ts"
 import { retryAfterSecondsMs } from "../retry-after.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, entityEscape, factsOf, headline, symbolOf, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, urlSetting } from "./kind.ts"
-import { bodyAs, delivered, reasonOf } from "./outcome.ts"
+import { delivered, reasonOf } from "./outcome.ts"
 
 export const slackSchema = tableOf({
   name: nameSetting,
@@ -56,8 +57,8 @@ export const slack: ReceiverKind<Settings> = {
     const { status, body } = answer
     const word = body.trim()
     const reason = reasonOf(answer)
-    if (status === 429 || bodyAs(answer, rateSchema)?.error === "rate_limited") {
-      const asked = retryAfterSecondsMs(bodyAs(answer, rateSchema)?.retry_after)
+    if (status === 429 || parseJsonAs(rateSchema, answer.body)?.error === "rate_limited") {
+      const asked = retryAfterSecondsMs(parseJsonAs(rateSchema, answer.body)?.retry_after)
       return asked === undefined ? undefined : { kind: "throttled", reason, retryAfterMs: asked }
     }
     if (word === "channel_is_archived") return { kind: "endpoint-rejected", reason, gone: true }

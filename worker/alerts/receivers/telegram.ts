@@ -4,12 +4,13 @@
  * the new id, which is used from the next attempt on.
  */
 import * as v from "valibot"
+import { parseJsonAs } from "../../../protocol/json.ts"
 import type { Notification, RequestContext } from "../notification.ts"
 import { retryAfterSecondsMs } from "../retry-after.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, entityEscape, factsOf, headline, symbolOf, truncated } from "../text.ts"
 import { joined, jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
-import { bodyAs, delivered, reasonOf } from "./outcome.ts"
+import { delivered, reasonOf } from "./outcome.ts"
 
 const wholeNumber = "expected a whole number"
 
@@ -88,13 +89,13 @@ export const telegram: ReceiverKind<Settings> = {
     return jsonPost(joined(url, `bot${token}/${method}`), JSON.stringify(body))
   },
   outcome(answer) {
-    const sent = bodyAs(answer, sentSchema)
+    const sent = parseJsonAs(sentSchema, answer.body)
     if (answer.status === 200) {
       return sent === undefined
         ? { kind: "transient", reason: "status 200, but the answer does not come from Telegram" }
         : delivered(answer, `${sent.result.chat.id}/${sent.result.message_id}`)
     }
-    const fault = bodyAs(answer, faultSchema)
+    const fault = parseJsonAs(faultSchema, answer.body)
     if (fault === undefined) return undefined
     const { description, parameters } = fault
     const reason = reasonOf(answer)

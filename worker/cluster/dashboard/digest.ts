@@ -7,6 +7,7 @@ import type { WallTime } from "../../../protocol/units.ts"
 import type { AlertTables } from "../../alert-service/tables.ts"
 import type { NodeRow } from "../../dashboard/overview.ts"
 import type { ClusterDigest } from "../../dashboard/pages/clusters.ts"
+import { dayMs } from "../meter.ts"
 import { describeForPages, type Overview } from "../overview.ts"
 import { withoutFigures } from "../watch/sites.ts"
 import type { Described } from "./described.ts"
@@ -67,7 +68,6 @@ function digestOf(described: Described, now: WallTime): ClusterDigest {
 }
 
 const setting = "digest_sent"
-const dayMs = 86_400_000
 
 export class DigestCopy {
   readonly #settings: AlertTables

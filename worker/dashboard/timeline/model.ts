@@ -1,5 +1,6 @@
 /** What is known of a cluster's past, from the histories of its nodes or from the events at the witness. */
 import type { StartSteps } from "../../../protocol/events/start-steps.ts"
+import { parseJson } from "../../../protocol/json.ts"
 
 /** A service or ticket that is `up` names its place, and so does the witness's vote while it is given. */
 export interface State {
@@ -111,9 +112,5 @@ interface CommandArguments {
 
 /** The detail of an `operator-command` is the command as JSON, unless it was cut. */
 export function argumentsOf({ detail }: PastEvent): CommandArguments {
-  try {
-    return JSON.parse(detail) ?? {}
-  } catch {
-    return {}
-  }
+  return parseJson<CommandArguments>(detail) ?? {}
 }

@@ -3,7 +3,7 @@ import { unsafeTransfers } from "../../../../protocol/configuration/change/holdi
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { ServiceName, SiteId } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
-import { CommandFailure, exitStatus } from "../../../processes/output.ts"
+import { failure } from "../../../processes/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
 import { type Step, stoppable } from "../steps.ts"
 
@@ -23,13 +23,11 @@ export function transferLines(
     const what = `resource ${giver.resource} of ${giver.service}`
     const site = unheard.find(({ id }) => giver.nodes.includes(id))?.site
     if (site !== undefined && mayRunElsewhere(from, giver.service, status))
-      throw new CommandFailure(
-        exitStatus.failed,
+      throw failure(
         `nothing was changed, because site ${site} is silent and may still hold ${what}, which would pass to ${taker.service}. Repeat the command when ${site} is back`,
       )
     if (foreign !== undefined)
-      throw new CommandFailure(
-        exitStatus.failed,
+      throw failure(
         `nothing was changed, because this site does not hold the ticket of ${foreign}. First apply a version without ${what}, and then this file at the site that runs ${foreign}`,
       )
     const returns = [from, last.to].every(({ services }) =>
@@ -38,8 +36,7 @@ export function transferLines(
     const isAway = mayRunElsewhere(from, giver.service, status)
     const order = returns && isAway ? orderAtHolder(giver.service, status, destroyed) : undefined
     if (order !== undefined)
-      throw new CommandFailure(
-        exitStatus.failed,
+      throw failure(
         `nothing was changed, because ${giver.service} ${order}, and the change would remove it and start it again. Make separate changes, each at the site that holds the service's ticket: first take resource ${giver.resource} from ${giver.service}, and then give it to ${taker.service}. A service in maintenance has to leave it first`,
       )
     return `${what} passes to ${taker.service}: version ${last.to.version} waits until every node is known to have stopped it`

@@ -1,5 +1,6 @@
 /** Finds blocks in the output of `nft -j list ruleset`, which includes the rules of firewalld. */
 import { isIPv6 } from "node:net"
+import { parseJson } from "../../../../protocol/json.ts"
 import {
   type Action,
   allOf,
@@ -75,11 +76,7 @@ function firewalldBlock(chains: readonly string[], port: number): Block {
 }
 
 function entriesIn(text: string): readonly Entry[] {
-  try {
-    return (JSON.parse(text) as { readonly nftables?: readonly Entry[] }).nftables ?? []
-  } catch {
-    return []
-  }
+  return parseJson<{ readonly nftables?: readonly Entry[] }>(text)?.nftables ?? []
 }
 
 /** A verdict map yields one rule for each of its elements. */

@@ -4,6 +4,7 @@ import * as v from "valibot"
 import { ok, type Result } from "../../../../protocol/result.ts"
 import { elapsed } from "../../../../protocol/units.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
+import { failure, succeeded } from "../../../processes/output.ts"
 import {
   hasTwoNode,
   readCorosyncConf,
@@ -16,7 +17,6 @@ import {
 import { readInput } from "../../input.ts"
 import { checkAccepted, editCorosync } from "../corosync-edit.ts"
 import { corosyncFile, corosyncFileOf, runningValues } from "../corosync-file.ts"
-import { failure, needed } from "../failure.ts"
 import { textOf } from "../route.ts"
 import { runningCorosync } from "../running.ts"
 
@@ -53,10 +53,9 @@ function applied(text: string, change: Change): Result<string, string> {
 /** Has Corosync test the changed file, and returns its `config_version`. Changes nothing. */
 export function planChange(change: Change): { readonly version: string | undefined } {
   const { path } = corosyncFileOf(undefined)
-  const changed = applied(readInput(path), change)
-  if (changed.kind === "error") throw failure(`${path}: ${changed.error}`)
-  checkAccepted(path, changed.value)
-  return { version: needed(readCorosyncConf(changed.value)).version?.toString() }
+  const changed = succeeded(applied(readInput(path), change), path)
+  checkAccepted(path, changed)
+  return { version: succeeded(readCorosyncConf(changed)).version?.toString() }
 }
 
 /** On Proxmox the first node changes the file for all, and the others only wait for their copies. */

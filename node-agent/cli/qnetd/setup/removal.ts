@@ -1,9 +1,8 @@
 /** Removes the quorum device from all nodes of a running cluster. It can be interrupted and repeated. */
 
-import { CommandFailure, print, warn } from "../../../processes/output.ts"
+import { CommandFailure, failure, print, warn } from "../../../processes/output.ts"
 import type { CorosyncConfiguration } from "../../../qnetd/host/corosync-conf.ts"
 import { noteChange } from "../../command-line/outcome.ts"
-import { failure } from "../failure.ts"
 import { nodesOf } from "./nodes.ts"
 import { removeFromAll } from "./rollout.ts"
 import type { StepAnswer } from "./steps.ts"

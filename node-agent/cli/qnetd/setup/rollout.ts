@@ -4,10 +4,9 @@
  * confirmed in every running Corosync before the next begins, and the command may be killed at any point.
  */
 
-import { CommandFailure, print, warn } from "../../../processes/output.ts"
+import { CommandFailure, failure, print, warn } from "../../../processes/output.ts"
 import { uninterrupted } from "../../interruption.ts"
 import { reloadCorosync } from "../corosync-edit.ts"
-import { failure } from "../failure.ts"
 import type { Change } from "./changes.ts"
 import type { ClusterNode } from "./nodes.ts"
 import type { StepAnswer } from "./steps.ts"

@@ -6,7 +6,16 @@
 
 import { defaultPaths } from "../../../../protocol/default-paths.ts"
 import { fetchReach, type Invitation, parseInvitation } from "../../../host/witness/invitation.ts"
-import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../../processes/output.ts"
+import {
+  CommandFailure,
+  exitStatus,
+  failure,
+  print,
+  succeeded,
+  usageFailure,
+  valid,
+  warn,
+} from "../../../processes/output.ts"
 import type { CorosyncConfiguration, DeviceSection } from "../../../qnetd/host/corosync-conf.ts"
 import { type Enrolment, writeEnrolment, writeToken } from "../../../qnetd/host/enrolment.ts"
 import { noteFields } from "../../command-line/outcome.ts"
@@ -23,7 +32,6 @@ import {
 } from "../../witness/saved.ts"
 import { checkOnline, readCorosync } from "../corosync-edit.ts"
 import { corosyncFileOf } from "../corosync-file.ts"
-import { failure, needed } from "../failure.ts"
 import { secretIn } from "../install.ts"
 import { registerHere } from "../register.ts"
 import { proxmoxGuests, routeWarnings } from "../route.ts"
@@ -75,9 +83,7 @@ export async function setup(word: string | undefined, values: SetupValues): Prom
 }
 
 function invitationIn(word: string): Invitation {
-  const parsed = parseInvitation(secretIn(word))
-  if (parsed.kind === "error") throw usageFailure(parsed.error)
-  return parsed.value
+  return valid(parseInvitation(secretIn(word)))
 }
 
 function algorithmFor({ nodes, device }: CorosyncConfiguration, wanted: Algorithm | undefined): Algorithm {
@@ -148,8 +154,8 @@ async function registered({ path, corosync, checked, invitation, name }: Situati
   if (access === undefined)
     throw usageFailure("INVITATION is missing; `quorumbeat witness invite` prints one")
   // An earlier run may have been on another node.
-  if (earlier !== undefined) needed(writeEnrolment(directory, earlier, checked[0]?.enrolment))
-  const reach = isOperator(access) ? undefined : needed(await fetchReach(access))
+  if (earlier !== undefined) succeeded(writeEnrolment(directory, earlier, checked[0]?.enrolment))
+  const reach = isOperator(access) ? undefined : succeeded(await fetchReach(access))
   const enrolment = await registerHere(access, {
     ...{ path, corosync, directory, replace: true },
     name: name ?? access.cluster ?? reach?.clusters[0],

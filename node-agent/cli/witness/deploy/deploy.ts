@@ -9,7 +9,7 @@ import { waitingFor } from "../../../host/kernel/progress.ts"
 import { bearer, fetchWitness, refusalOf } from "../../../host/witness/api.ts"
 import { fetchReach, requestInvitation } from "../../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../../host/witness/keys.ts"
-import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../../processes/output.ts"
+import { exitStatus, failure, print, usageFailure, warn } from "../../../processes/output.ts"
 import { action } from "../../command-line/description.ts"
 import { noteChange, noteFields } from "../../command-line/outcome.ts"
 import { isOperator, isSameUrl, readSaved, saveWitness } from "../saved.ts"
@@ -131,7 +131,7 @@ async function invite({ url, publicKey, deployment, plan, deadline }: Deployed):
     // A new credential takes time to reach every location.
     if (status !== 403 || "OPERATOR_CREDENTIAL_SHA256" in plan.set) return err(refusalOf(status, text))
     const refusal = "the witness is deployed, but it refuses this operator credential"
-    throw new CommandFailure(exitStatus.failed, `${refusal}; ${advice}`)
+    throw failure(`${refusal}; ${advice}`)
   })
   deployment.keepCredential(credential)
   const witness = { url, publicKey, credential }
@@ -161,8 +161,7 @@ async function until<T>(deadline: number, attempt: () => Promise<Result<T, strin
       const result = await attempt()
       if (result.kind === "ok") return result.value
       if (performance.now() > deadline)
-        throw new CommandFailure(
-          exitStatus.failed,
+        throw failure(
           `the Worker is uploaded, but does not answer as expected: ${result.error}; run this command again ` +
             "later. If the address is wrong, use --domain, --set PUBLIC_URL=URL or --unset PUBLIC_URL",
         )

@@ -6,11 +6,11 @@
 import { randomBytes } from "node:crypto"
 import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
-import { type Result, reasonOf } from "../../../../protocol/result.ts"
+import { reasonOf } from "../../../../protocol/result.ts"
 import { createCredential, createNodeKey, readNodeKey } from "../../../host/files/key.ts"
 import { takeLock } from "../../../host/files/lock.ts"
 import { replaceFileNow } from "../../../host/files/replace.ts"
-import { CommandFailure, exitStatus } from "../../../processes/output.ts"
+import { failure, succeeded } from "../../../processes/output.ts"
 import { readSecretInput } from "../../input.ts"
 import { userFile } from "../saved.ts"
 
@@ -22,9 +22,8 @@ function root(): string {
 export function openDeployments(): readonly Deployment[] {
   writing(root(), () => mkdirSync(root(), { recursive: true, mode: 0o700 }))
   const lock = takeLock(join(root(), "lock"), 0)
-  if (lock.kind === "failed") throw new CommandFailure(exitStatus.failed, `${root()}: ${lock.reason}`)
-  if (lock.kind === "held")
-    throw new CommandFailure(exitStatus.failed, `another deployment (pid ${lock.holder}) is running`)
+  if (lock.kind === "failed") throw failure(`${root()}: ${lock.reason}`)
+  if (lock.kind === "held") throw failure(`another deployment (pid ${lock.holder}) is running`)
   return foldersIn(root()).flatMap((account) =>
     foldersIn(join(root(), account)).map((name) => new Deployment(account, name)),
   )
@@ -65,7 +64,7 @@ export class Deployment {
   /** Generates the key if there is none, and returns its file. */
   ensureKey(): string {
     const path = this.#prepare("witness.key")
-    if (!existsSync(path)) must(createNodeKey(path))
+    if (!existsSync(path)) succeeded(createNodeKey(path))
     return path
   }
 
@@ -80,7 +79,7 @@ export class Deployment {
 
   createCredential(): string {
     const path = this.#prepare("operator.credential")
-    must(createCredential(path))
+    succeeded(createCredential(path))
     return readSecretInput(path)
   }
 
@@ -105,14 +104,10 @@ export class Deployment {
   }
 }
 
-function must(result: Result<unknown, string>): void {
-  if (result.kind === "error") throw new CommandFailure(exitStatus.failed, result.error)
-}
-
 function writing(path: string, write: () => void): void {
   try {
     write()
   } catch (cause) {
-    throw new CommandFailure(exitStatus.failed, `${path}: cannot be written: ${reasonOf(cause)}`)
+    throw failure(`${path}: cannot be written: ${reasonOf(cause)}`)
   }
 }

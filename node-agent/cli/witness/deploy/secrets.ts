@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto"
 import { readNodeKey } from "../../../host/files/key.ts"
 import { fetchKeyUse, fetchWitnessKeys } from "../../../host/witness/keys.ts"
-import { CommandFailure, exitStatus, usageFailure, warn } from "../../../processes/output.ts"
+import { type CommandFailure, failure, usageFailure, valid, warn } from "../../../processes/output.ts"
 import { readSecretInput } from "../../input.ts"
 import { readReceiverKeys } from "../secrets.ts"
 import { bindingOf, type Worker } from "./account.ts"
@@ -50,9 +50,7 @@ export function readGiven(values: DeployValues): Given {
 }
 
 function readKey(path: string): Key {
-  const key = readNodeKey(path)
-  if (key.kind === "error") throw usageFailure(key.error)
-  const { privateKey, publicKey } = key.value
+  const { privateKey, publicKey } = valid(readNodeKey(path))
   return { text: JSON.stringify(privateKey.export({ format: "jwk" })), publicKey }
 }
 
@@ -155,5 +153,5 @@ async function requireUnused({ url, given, credential: known }: Situation): Prom
 }
 
 function refused(message: string): CommandFailure {
-  return new CommandFailure(exitStatus.failed, message)
+  return failure(message)
 }

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto"
 import packageJson from "../../../../package.json" with { type: "json" }
-import { CommandFailure, exitStatus, usageFailure } from "../../../processes/output.ts"
+import { type CommandFailure, failure, usageFailure } from "../../../processes/output.ts"
 import { findAccount, findWorkers, isWitness, type Worker } from "./account.ts"
 import type { Cloudflare } from "./cloudflare.ts"
 import { Deployment } from "./deployment.ts"
@@ -91,5 +91,5 @@ function requireUpgrade(worker: Worker, { force }: DeployValues): void {
 }
 
 function refused(message: string): CommandFailure {
-  return new CommandFailure(exitStatus.failed, message)
+  return failure(message)
 }

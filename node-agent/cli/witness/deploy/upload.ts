@@ -13,7 +13,7 @@ import {
   findBundle,
   objectClass,
 } from "../../../host/witness/embedded.ts"
-import { CommandFailure, exitStatus } from "../../../processes/output.ts"
+import { failure } from "../../../processes/output.ts"
 import type { Binding, Worker } from "./account.ts"
 import { type Cloudflare, json, multipart, Refusal } from "./cloudflare.ts"
 
@@ -53,7 +53,7 @@ export function readCode(): Code {
     return { script: readFileSync(bundle, "utf8"), assets }
   } catch (cause) {
     const advice = "reinstall Quorumbeat, or run `npm run build` in a clone"
-    throw new CommandFailure(exitStatus.failed, `cannot read the Worker: ${reasonOf(cause)}; ${advice}`)
+    throw failure(`cannot read the Worker: ${reasonOf(cause)}; ${advice}`)
   }
 }
 

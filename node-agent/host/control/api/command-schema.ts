@@ -1,5 +1,6 @@
 /** Reads an operator's command from a request to the local API. */
 import * as v from "valibot"
+import { parseJsonAs } from "../../../../protocol/json.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../../protocol/units.ts"
 import type { OperatorCommand, Vouched } from "../../../core/step/events.ts"
 
@@ -71,11 +72,5 @@ type ParsedCommand = Covered<CommandFields, SchemaFields> | Covered<SchemaFields
 
 /** Reads a command. `undefined` if the text is not one. */
 export function parseCommand(text: string): ParsedCommand | undefined {
-  try {
-    const parsed = v.safeParse(commandSchema, JSON.parse(text))
-    return parsed.success ? parsed.output : undefined
-  } catch {
-    // The text is not JSON.
-    return undefined
-  }
+  return parseJsonAs(commandSchema, text)
 }

@@ -1,5 +1,6 @@
 /** Answers queries that operators run from other nodes (SPEC LN13). */
 import * as v from "valibot"
+import { parseJson } from "../../../../protocol/json.ts"
 import { type Ticket, ticketName, type WallTime, wallTime } from "../../../../protocol/units.ts"
 import type { ReportedOverview } from "../../../../protocol/witness/reported-overview.ts"
 import type { CommandResult } from "../../../core/step/effects.ts"
@@ -105,10 +106,10 @@ const historyCharactersMax = 249_000
 
 export async function answerTo(text: string, answerer: Answerer): Promise<string> {
   const { historySince, doctor, ticketObstacles } = answerer
-  const question = v.safeParse(questionSchema, parsed(text))
+  const question = v.safeParse(questionSchema, parseJson(text))
   if (!question.success) return asciiJson({ error: "this agent does not support this query" })
   if (question.output.kind === "doctor")
-    return asciiJson(parsed(await doctor(question.output.only)) ?? noAnswer)
+    return asciiJson(parseJson(await doctor(question.output.only)) ?? noAnswer)
   if (question.output.kind === "instance") return asciiJson(answerer.instance(question.output))
   if (question.output.kind === "preflight" || question.output.kind === "disable-unit")
     return asciiJson(await answerer.preflight(question.output))
@@ -163,14 +164,6 @@ function leaveIfIdle({ status, leave }: Answerer): object {
 
 const starting = { error: "the agent is starting" }
 const noAnswer = { error: "the checks could not be run there" }
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}
 
 /** The newest entries that fit, in their order. */
 function historyText(entries: readonly HistoryEntry[]): string {

@@ -12,6 +12,7 @@ import { reasonOf } from "../../../../protocol/result.ts"
 import type { NodeId, ServiceName } from "../../../../protocol/units.ts"
 import { removeQuietly, replaceFileNow } from "../../files/replace.ts"
 import { wallNow } from "../../kernel/clock.ts"
+import { readOptional } from "../../kernel/optional-files.ts"
 
 const phases = ["starting", "running", "stopping"] as const
 export type ActivationPhase = (typeof phases)[number]
@@ -44,12 +45,8 @@ export function writeActivation(
 
 /** Returns `undefined` if no activation is recorded. */
 export function readActivation(directory: string, service: ServiceName): Activation | undefined {
-  let text: string
-  try {
-    text = readFileSync(activationPath(directory, service), "utf8")
-  } catch {
-    return undefined
-  }
+  const text = readOptional(activationPath(directory, service))
+  if (text === undefined) return undefined
   const [epoch = "", word] = text.split("\n")
   const phase = phases.find((each) => each === word)
   return phase === undefined ? { epoch, phase: "stopping" } : { epoch, phase }

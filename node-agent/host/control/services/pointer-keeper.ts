@@ -2,7 +2,6 @@
  * One pointer on this node (SPEC PT). While the service runs here, it is set, checked and repaired. On every
  * node of the service, its access is probed. One verb runs at a time, and no caller ever waits for one.
  */
-import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import type { ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
@@ -12,6 +11,7 @@ import type { Right } from "../../../resources/context.ts"
 import { type Attempt, type Pointer, type PointerContext, RetryLater } from "../../../resources/pointer.ts"
 import { removeQuietly, replaceFileNow } from "../../files/replace.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
+import { readOptional } from "../../kernel/optional-files.ts"
 import { NotBegun } from "../../programs/outcome.ts"
 
 /** In ms. */
@@ -274,11 +274,7 @@ export class PointerKeeper {
   }
 
   #recordedEpoch(): string | undefined {
-    try {
-      return readFileSync(this.#recordPath, "utf8")
-    } catch {
-      return undefined
-    }
+    return readOptional(this.#recordPath)
   }
 
   #recordEpoch(epoch: string | undefined): void {

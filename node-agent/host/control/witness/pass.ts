@@ -2,10 +2,10 @@
  * Keeps the pass with which this node's posts bypass the witness's registry (SPEC W28). The node does not
  * interpret it. A wrong or missing pass only makes the witness ask its registry.
  */
-import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { passHeader } from "../../../../protocol/witness/place.ts"
 import { replaceFile } from "../../files/replace.ts"
+import { readOptional } from "../../kernel/optional-files.ts"
 
 /** Anything else might be illegal in a header, and would then fail every post. */
 const passPattern = /^[\w.-]{1,1024}$/
@@ -55,10 +55,6 @@ export class PassKeeper {
 }
 
 function readPass(file: string): string | undefined {
-  try {
-    return passPattern.exec(readFileSync(file, "utf8").trim())?.[0]
-  } catch {
-    // The first answer replaces a missing or unreadable file.
-    return undefined
-  }
+  // The first answer replaces a missing or unreadable file.
+  return passPattern.exec(readOptional(file)?.trim() ?? "")?.[0]
 }

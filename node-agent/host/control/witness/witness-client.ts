@@ -8,6 +8,7 @@ import { existsSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
 import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
+import { parseJsonAs } from "../../../../protocol/json.ts"
 import { oneLine } from "../../../../protocol/printable.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import { type AdjustedInstant, after, type Millis } from "../../../../protocol/units.ts"
@@ -357,14 +358,7 @@ interface Refusal {
  * proxy, answered.
  */
 function refusalIn(body: string): Refusal | undefined {
-  let value: unknown
-  try {
-    value = JSON.parse(body)
-  } catch {
-    return undefined
-  }
-  const parsed = v.safeParse(refusalSchema, value)
-  return parsed.success ? parsed.output.error : undefined
+  return parseJsonAs(refusalSchema, body)?.error
 }
 
 const refusalSchema = v.object({

@@ -5,6 +5,7 @@
  */
 import { randomBytes } from "node:crypto"
 import * as v from "valibot"
+import { parseJsonAs } from "../../../../protocol/json.ts"
 import { nameSchema } from "../../../../protocol/witness/schemas.ts"
 
 /** Link-local IPv6 multicast, outside the groups that IANA assigns (RFC 4291, section 2.7). */
@@ -62,7 +63,9 @@ export function writeQuestion(question: Question): Buffer {
 
 /** Returns `undefined` if the bytes are not a question. */
 export function readQuestion(bytes: Uint8Array): Question | undefined {
-  return bytes.length === questionBytes ? parse(questionSchema, bytes) : undefined
+  return bytes.length === questionBytes
+    ? parseJsonAs(questionSchema, Buffer.from(bytes).toString())
+    : undefined
 }
 
 /** Returns `undefined` if the answer would be longer than a question. */
@@ -72,15 +75,5 @@ export function writeAnswer(answer: Answer): Buffer | undefined {
 }
 
 export function readAnswer(bytes: Uint8Array): Answer | undefined {
-  return bytes.length <= questionBytes ? parse(answerSchema, bytes) : undefined
-}
-
-function parse<T>(schema: v.GenericSchema<unknown, T>, bytes: Uint8Array): T | undefined {
-  try {
-    const parsed = v.safeParse(schema, JSON.parse(Buffer.from(bytes).toString("utf8")))
-    return parsed.success ? parsed.output : undefined
-  } catch {
-    // Not JSON.
-    return undefined
-  }
+  return bytes.length <= questionBytes ? parseJsonAs(answerSchema, Buffer.from(bytes).toString()) : undefined
 }

@@ -1,8 +1,8 @@
 /** The networks that this machine is on, with the address that reaches all machines on each. */
-import { readdirSync, readFileSync } from "node:fs"
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os"
 import { join } from "node:path"
 import { addressBytes } from "../../../../protocol/configuration/address.ts"
+import { listOptional, readOptional } from "../../kernel/optional-files.ts"
 import { discoveryGroup } from "./messages.ts"
 
 export interface Network {
@@ -71,19 +71,11 @@ const devicesDirectory = "/sys/class/net"
 
 /** Devices that are up but have no carrier. Discovery cannot work on them. */
 export function devicesWithoutCarrier(): readonly string[] {
-  try {
-    return readdirSync(devicesDirectory).filter(hasNoCarrier)
-  } catch {
-    // Without /sys there is no way to tell.
-    return []
-  }
+  // Without /sys there is no way to tell.
+  return listOptional(devicesDirectory).filter(hasNoCarrier)
 }
 
 function hasNoCarrier(device: string): boolean {
-  try {
-    return readFileSync(join(devicesDirectory, device, "carrier"), "utf8").trim() === "0"
-  } catch {
-    // The device is down.
-    return false
-  }
+  // The file is unreadable while the device is down.
+  return readOptional(join(devicesDirectory, device, "carrier"))?.trim() === "0"
 }

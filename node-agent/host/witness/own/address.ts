@@ -1,8 +1,8 @@
 /** Where `quorumbeat witness serve` listens, and the URL under which nodes reach it. */
-import { readFileSync } from "node:fs"
 import { createServer, isIP } from "node:net"
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os"
 import { codeOf, err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
+import { readOptional } from "../../kernel/optional-files.ts"
 
 export interface Listener {
   /** An IP address, or `undefined` for all IPv4 and IPv6 addresses. */
@@ -97,10 +97,6 @@ function isWildcard(address: string): boolean {
 }
 
 function readRoutes(name: string): string {
-  try {
-    return readFileSync(`/proc/net/${name}`, "utf8")
-  } catch {
-    // The kernel has no IPv6.
-    return ""
-  }
+  // The kernel may have no IPv6.
+  return readOptional(`/proc/net/${name}`) ?? ""
 }

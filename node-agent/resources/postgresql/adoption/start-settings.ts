@@ -1,9 +1,10 @@
 /** Derives a start's settings from the server's files, and prepares the machine for it (SPEC PG10). */
-import { accessSync, constants, existsSync, readFileSync, writeFileSync } from "node:fs"
+import { constants, existsSync, readFileSync, writeFileSync } from "node:fs"
 import { isIPv6 } from "node:net"
 import { join } from "node:path"
 import { reasonOf } from "../../../../protocol/result.ts"
 import { hasAddress } from "../../../host/kernel/machine-addresses.ts"
+import { canAccess } from "../../../host/kernel/optional-files.ts"
 import type { Instance } from "../instance.ts"
 import { editOwned } from "../owner.ts"
 import { consulted, type Settings, startSettings } from "../settings.ts"
@@ -70,12 +71,7 @@ export function kernelSettingsFor(
 
 /** It is not, for example, in a container. */
 export function isWritable(kernelSetting: string): boolean {
-  try {
-    accessSync(pathOf(kernelSetting), constants.W_OK)
-    return true
-  } catch {
-    return false
-  }
+  return canAccess(pathOf(kernelSetting), constants.W_OK)
 }
 
 function pathOf(kernelSetting: string): string {

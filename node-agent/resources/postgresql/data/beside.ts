@@ -6,7 +6,6 @@ import {
   closeSync,
   existsSync,
   fchownSync,
-  fsyncSync,
   lchownSync,
   lstatSync,
   mkdirSync,
@@ -16,6 +15,7 @@ import {
 } from "node:fs"
 import { userInfo } from "node:os"
 import { dirname } from "node:path"
+import { flushDirectoryOf } from "../../../host/files/replace.ts"
 import type { Owner } from "../owner.ts"
 
 /** Creates a missing directory for the owner. Does nothing where that is left to the owner's own commands. */
@@ -36,23 +36,14 @@ export function provideFile(owner: Owner, path: string): void {
   } finally {
     closeSync(file)
   }
-  syncParent(path)
+  flushDirectoryOf(path)
 }
 
 /** Removes what `provideFile` has created. */
 export function withdrawFile(path: string): void {
   if (!isInRootsFolder(path)) return
   rmSync(path, { force: true })
-  syncParent(path)
-}
-
-function syncParent(path: string): void {
-  const folder = openSync(dirname(path), "r")
-  try {
-    fsyncSync(folder)
-  } finally {
-    closeSync(folder)
-  }
+  flushDirectoryOf(path)
 }
 
 /** Whether only root decides where the path leads. Otherwise a symlink could send root to any directory. */

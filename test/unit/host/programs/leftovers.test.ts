@@ -12,9 +12,9 @@ import {
 } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished } from "vitest"
+import { bootId } from "../../../../node-agent/host/kernel/machine-identity.ts"
 import { endLeftovers } from "../../../../node-agent/host/programs/leftovers.ts"
 import {
-  bootId,
   type OperationRecord,
   pidPath,
   recordPath,

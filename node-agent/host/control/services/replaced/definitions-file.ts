@@ -3,11 +3,12 @@
  * be running here. It follows a change only after the old stops have succeeded, so the next control process
  * can finish them (SPEC H21.3).
  */
-import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import type { ClusterConfig } from "../../../../../protocol/configuration/cluster.ts"
+import { parseJson } from "../../../../../protocol/json.ts"
 import { reasonOf } from "../../../../../protocol/result.ts"
 import { replaceFileNow } from "../../../files/replace.ts"
+import { readOptional } from "../../../kernel/optional-files.ts"
 import type { Log } from "../../log-writer.ts"
 
 type Part = "services" | "clones"
@@ -27,13 +28,9 @@ export function writeDefinitions(place: Place, part: Part, { nextStep: _, ...con
 
 /** Returns `current` unless the previous control process left another configuration. */
 export function readDefinitions(place: Place, part: Part, current: ClusterConfig): ClusterConfig {
-  try {
-    const config: ClusterConfig = JSON.parse(readFileSync(pathOf(place, part), "utf8"))
-    return config.name === current.name && config.checksum !== current.checksum ? config : current
-  } catch {
-    // No control process of this release has run since the boot.
-    return current
-  }
+  // The file is missing if no control process of this release has run since the boot.
+  const config = parseJson<ClusterConfig>(readOptional(pathOf(place, part)))
+  return config?.name === current.name && config.checksum !== current.checksum ? config : current
 }
 
 function pathOf({ runtimeDirectory }: Place, part: Part): string {

@@ -1,7 +1,7 @@
 /** `<runtime dir>/<service>~<resource>.record`: what the next control process needs for a stop. */
 import { readFileSync } from "node:fs"
 import { removeQuietly, replaceFileNow } from "../../../files/replace.ts"
-import { bootId } from "../../../programs/operation.ts"
+import { bootId } from "../../../kernel/machine-identity.ts"
 import type { StartedProcesses } from "../../../programs/started-processes.ts"
 
 export interface ResourceRecord {

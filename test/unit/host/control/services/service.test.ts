@@ -8,8 +8,8 @@ import {
 } from "../../../../../node-agent/host/control/services/activation-file.ts"
 import { LeaseFiles, readLease } from "../../../../../node-agent/host/files/lease.ts"
 import { monotonicNow } from "../../../../../node-agent/host/kernel/clock.ts"
+import { bootId } from "../../../../../node-agent/host/kernel/machine-identity.ts"
 import {
-  bootId,
   operationsDirectory,
   pidPath,
   recordPath,
