@@ -8,6 +8,7 @@ import type { AskCommand } from "../core/step/events.ts"
 import type { Question } from "../host/control/history/answers.ts"
 import { waitingFor } from "../host/kernel/progress.ts"
 import { CommandFailure } from "../processes/output.ts"
+import { codeOfAnswer } from "../verdict/older-agents.ts"
 import { askCore } from "./agent-client.ts"
 
 type Peer = Pick<NodeStatus["peers"][number], "id" | "name" | "state">
@@ -30,7 +31,7 @@ export async function askNode<Answer extends object>(
   runtimeDirectory: string,
   { id, name, state }: Peer,
   question: Question,
-): Promise<Result<Answer, string>> {
+): Promise<Result<Answer, string> & { readonly code?: string | undefined }> {
   if (state === "down") return err(`${name} is down`)
   try {
     const text = JSON.stringify(question)
@@ -38,8 +39,9 @@ export async function askNode<Answer extends object>(
       askInTurn(runtimeDirectory, { kind: "ask", node: nodeId(id), text }),
     )
     if (result.kind === "refused") return err(result.message)
-    const answer: Answer | { readonly error: string } = JSON.parse(result.message)
-    return "error" in answer ? err(`${name}: ${answer.error}`) : ok(answer)
+    const answer: Answer | { readonly error: string; readonly code?: string } = JSON.parse(result.message)
+    if (!("error" in answer)) return ok(answer)
+    return { ...err(`${name}: ${answer.error}`), code: answer.code ?? codeOfAnswer(answer.error) }
   } catch (cause) {
     if (cause instanceof CommandFailure) return err(cause.message)
     throw cause

@@ -13,6 +13,8 @@
  * same ids. It takes over everything that has not been delivered yet, but this node still resolves the
  * incidents that it announced. A cluster without a witness always pages from its nodes.
  */
+
+import { receiverIn } from "../../protocol/events/recorded.ts"
 import { type WallTime, wallTime } from "../../protocol/units.ts"
 import type { Circumstances, Group } from "../../worker/alerts/groups.ts"
 import type { PlacedEvent } from "../../worker/alerts/incidents.ts"
@@ -363,7 +365,7 @@ function recoveries({ incidents }: AlertState, observation: Observation): readon
 function receiversLeft({ incidents }: AlertState, now: WallTime): readonly PlacedEvent[] {
   return [...incidents.values()].flatMap(({ id, kind, phase, subject }) => {
     if (kind !== "receiver-failing" || phase !== "open") return []
-    const name = subject.replace(/^receiver /, "")
+    const name = receiverIn(subject)
     return [newEvent("receiver-works", `left:${id}`, { subject: name, at: now, detail: "" })]
   })
 }

@@ -45,3 +45,8 @@ export function isUnknownCommand(error: string): boolean {
 export function isUnknownQuestion(error: string): boolean {
   return error.endsWith("this agent does not know the question")
 }
+
+/** Agents before 0.4.0 refuse to leave without a code. */
+export function codeOfAnswer(error: string): string | undefined {
+  return error === "it is not in standby, or still runs a service" ? "not-idle" : undefined
+}

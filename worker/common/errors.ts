@@ -6,6 +6,7 @@
 export interface ErrorAnswer {
   readonly status: 400 | 401 | 403 | 404 | 405 | 408 | 409 | 413 | 415 | 429 | 500 | 503
   readonly message: string
+  readonly advice?: string
 }
 
 /** Why one document of a post was refused. */
@@ -68,18 +69,19 @@ const requestErrors = {
   "credential-missing": { status: 401, message: "a credential is required: Authorization: Bearer ..." },
   "credential-invalid": {
     status: 403,
-    message:
-      "the credential is not valid for this cluster; if it was revoked or has expired, get a new invitation " +
-      "and run `quorumbeat witness login INVITATION`",
+    message: "the credential is not valid for this cluster",
+    advice:
+      "if it was revoked or has expired, get a new invitation and run `quorumbeat witness login INVITATION`",
   },
   "invitation-invalid": {
     status: 403,
-    message: "the invitation has expired or was revoked; `quorumbeat witness invite` prints a new one",
+    message: "the invitation has expired or was revoked",
+    advice: "`quorumbeat witness invite` prints a new one",
   },
   "invitation-used": {
     status: 403,
-    message:
-      "the invitation was already used, and works only once; `quorumbeat witness invite` prints a new one",
+    message: "the invitation was already used, and works only once",
+    advice: "`quorumbeat witness invite` prints a new one",
   },
   "invitation-not-redeemed": {
     status: 403,
@@ -88,9 +90,8 @@ const requestErrors = {
   "unknown-invitation": { status: 404, message: "no such invitation" },
   "cluster-exists": {
     status: 409,
-    message:
-      "the witness already has a cluster of this name; choose another name, or use an invitation for " +
-      "that cluster (`quorumbeat witness invite NAME`)",
+    message: "the witness already has a cluster of this name",
+    advice: "choose another name, or use an invitation for that cluster (`quorumbeat witness invite NAME`)",
   },
   "operator-credential-not-set": {
     status: 500,
@@ -108,11 +109,10 @@ const requestErrors = {
   "jurisdiction-invalid": { status: 500, message: "the variable JURISDICTION is not a valid jurisdiction" },
   "quota-exceeded": {
     status: 503,
-    message:
-      "the Cloudflare account has used up its quota for Durable Objects; the free plan's quota resets at " +
-      "00:00 UTC, and a spending cap must be raised",
+    message: "the Cloudflare account has used up its quota for Durable Objects",
+    advice: "the free plan's quota resets at 00:00 UTC, and a spending cap must be raised",
   },
-  unavailable: { status: 503, message: "the witness is not available; try again" },
+  unavailable: { status: 503, message: "the witness is not available", advice: "try again" },
 } as const satisfies Readonly<Record<string, ErrorAnswer>>
 
 export type DocumentReason = keyof typeof documentErrors
@@ -122,6 +122,8 @@ export type RequestReason = keyof typeof requestErrors
 
 export const requestReasons = Object.keys(requestErrors) as readonly RequestReason[]
 
-export function errorAnswer(reason: RequestReason): ErrorAnswer {
-  return requestErrors[reason]
+/** The whole message: the fault, its detail, and then the advice. */
+export function errorAnswer(reason: RequestReason, detail?: string): Omit<ErrorAnswer, "advice"> {
+  const { status, message, advice }: ErrorAnswer = requestErrors[reason]
+  return { status, message: message + (detail ? `: ${detail}` : "") + (advice ? `; ${advice}` : "") }
 }

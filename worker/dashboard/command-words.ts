@@ -1,5 +1,7 @@
 /** An operator's command in plain words, from the form in which a node's history records it. */
 
+import { recordedCommand } from "../../protocol/events/recorded.ts"
+
 const phrases: Readonly<Record<string, (subject: string, target: string) => string>> = {
   "service-start": (service) => `start ${service}`,
   "service-stop": (service) => `stop ${service}`,
@@ -24,13 +26,7 @@ const phrases: Readonly<Record<string, (subject: string, target: string) => stri
 
 /** `move web to n2` for `service-move web n2`. An unknown command stays as it is. */
 export function commandPhrase(recorded: string): string {
-  if (/^configure\b/.test(recorded)) return recorded.replace("configure", "change the configuration")
-  const [kind = "", subject = "", target = ""] = recorded.split(" ")
+  const { kind, subject, target } = recordedCommand(recorded)
+  if (kind === "configure") return `change the configuration${recorded.slice(kind.length)}`
   return (Object.hasOwn(phrases, kind) ? phrases[kind]?.(subject, target) : undefined) ?? recorded
-}
-
-/** What an agent adds to its acceptance of a command. `undefined` if the answer is something else. */
-export function remarksOfAcceptance(answer: string): readonly string[] | undefined {
-  const [first = "", ...remarks] = answer.split("; ")
-  return /^[a-z-]+ is ordered$/.test(first) ? remarks : undefined
 }

@@ -38,12 +38,9 @@ export function refusal(
   detail?: string,
   headers: Readonly<Record<string, string>> = {},
 ): Response {
-  const { status, message } = errorAnswer(reason)
-  // The detail belongs to the fault, and not to the advice that may follow it.
-  const [fault, ...advice] = message.split("; ")
-  const text = [detail ? `${fault}: ${detail}` : fault, ...advice].join("; ")
+  const { status, message } = errorAnswer(reason, detail)
   return Response.json(
-    { error: { reason, message: text } },
+    { error: { reason, message } },
     { status, headers: { ...noStore, ...headersOf[status], ...headers } },
   )
 }

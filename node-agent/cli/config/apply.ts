@@ -31,7 +31,7 @@ import { unfitForFast, withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
 import { withVersion } from "./text/cluster-text.ts"
 import { mergedText } from "./text/wanted-text.ts"
-import { withPartialAdvice } from "./this-node.ts"
+import { partialAdvice } from "./this-node.ts"
 import { refuseUsedAddresses } from "./used-addresses.ts"
 import { newWarnings } from "./warnings.ts"
 import { refuseForeignKey } from "./witness-key.ts"
@@ -98,7 +98,9 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const { runtimeDirectory, file, text } = change
   const read = readConfigText(text, sha256Hex)
   if (read.kind === "error")
-    throw usageFailure(withPartialAdvice(formatConfigErrors(file, read.error)).join("\n"))
+    throw usageFailure(
+      [...formatConfigErrors(file, read.error), ...partialAdvice(read.error, text)].join("\n"),
+    )
   const tooLong = tooLongToApply(text)
   if (tooLong !== undefined) throw failure(tooLong)
   const active = await fetchConfiguration(runtimeDirectory)

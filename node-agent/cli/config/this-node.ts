@@ -4,29 +4,22 @@ import { constants } from "node:fs"
 import { hostname } from "node:os"
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
-import { loadConfigFile } from "../../host/files/toml-file.ts"
+import { type Advise, loadConfigFile, plainOfText } from "../../host/files/toml-file.ts"
 import { usageFailure } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { isDenied, needsRoot } from "../command-line/system-errors.ts"
 
-/** Adds advice to the errors of a file that has no nodes, and so is probably meant as a part. */
-export function withPartialAdvice(errors: readonly string[]): readonly string[] {
-  if (!errors.some((line) => /:\d+: node: missing/.test(line))) return errors
-  return [
-    ...errors,
-    "to merge a partial file into the active configuration: quorumbeat config apply FILE --ensure",
-  ]
-}
+/** A file that has no nodes is probably meant as a part. */
+export const partialAdvice: Advise = (errors, text) =>
+  errors.some(({ key }) => key === "node") && !("node" in Object(plainOfText(text)))
+    ? ["to merge a partial file into the active configuration: quorumbeat config apply FILE --ensure"]
+    : []
 
-/** `advise` may add lines to the errors. */
-export function readConfiguration(
-  path: string,
-  advise = (errors: readonly string[]): readonly string[] => errors,
-): ClusterConfig {
-  const config = loadConfigFile(path)
+export function readConfiguration(path: string, advise?: Advise): ClusterConfig {
+  const config = loadConfigFile(path, advise)
   if (config.kind === "ok") return config.value
   const advice = isDenied(path, constants.R_OK) ? `; ${needsRoot}` : ""
-  throw usageFailure(`${advise(config.error).join("\n")}${advice}`)
+  throw usageFailure(`${config.error.join("\n")}${advice}`)
 }
 
 /** A new cluster is refused for hazards that are only warnings in an existing one (SPEC C20). */

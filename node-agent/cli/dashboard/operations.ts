@@ -1,7 +1,8 @@
 /** Runs the operations that users request on the dashboard, and reports the outcome. */
 import { execFile } from "node:child_process"
+import { remarksOfAcceptance } from "../../../protocol/events/recorded.ts"
 import { oneLine } from "../../../protocol/printable.ts"
-import { commandPhrase, remarksOfAcceptance } from "../../../worker/dashboard/command-words.ts"
+import { commandPhrase } from "../../../worker/dashboard/command-words.ts"
 import type { Answered } from "../../../worker/dashboard/view.ts"
 import type { CommandResult } from "../../core/step/effects.ts"
 import { parseCommand } from "../../host/control/api/command-schema.ts"

@@ -2,6 +2,8 @@
  * Pairs of a cause and its effect that different machines record. Their clocks are aligned only to half a
  * second, and these entries are often a few ms apart.
  */
+
+import { ownerIn, recordedCommand } from "../../../protocol/events/recorded.ts"
 import type { HistoryEntry } from "../../host/control/history/history.ts"
 
 export interface Roles {
@@ -29,7 +31,7 @@ export function rolesOf(entry: HistoryEntry): Roles {
       is: [`assign ${subject}`, `assign ${subject} ${detail}`],
     }
   if (kind === "service-started" || kind === "takeover")
-    return { causes: [], is: [`run ${subject} ${detail.split(" ").at(-1)}`] }
+    return { causes: [], is: [`run ${subject} ${ownerIn(detail)}`] }
   if (kind === "service-failed") return { causes: [`stop ${subject}`, `assign ${subject}`], is: [] }
   if (kind === "mandate-released")
     return { causes: [`gain ${ticketOf(subject)}`], is: [`release ${ticketOf(subject)}`] }
@@ -42,15 +44,15 @@ function ticketOf(subject: string): string {
 }
 
 function effectsOfCommand(what: string): readonly string[] {
-  const [kind = "", first, second] = what.split(/:? /)
+  const { kind, subject, target } = recordedCommand(what)
   const effects: Readonly<Record<string, readonly string[]>> = {
-    "service-move": [`stop ${first}`, `assign ${first} ${second}`],
-    "service-stop": [`stop ${first}`],
-    "service-restart": [`stop ${first}`],
-    "service-start": [`assign ${first}`],
-    "node-standby": [`leave ${first}`],
-    "ticket-move": [`release ${first}`, `gain ${first}`],
-    "fence-confirm": [`fence-confirmed ${first}`],
+    "service-move": [`stop ${subject}`, `assign ${subject} ${target}`],
+    "service-stop": [`stop ${subject}`],
+    "service-restart": [`stop ${subject}`],
+    "service-start": [`assign ${subject}`],
+    "node-standby": [`leave ${subject}`],
+    "ticket-move": [`release ${subject}`, `gain ${subject}`],
+    "fence-confirm": [`fence-confirmed ${subject}`],
     configure: ["configuration-active"],
   }
   return effects[kind] ?? []

@@ -185,9 +185,8 @@ function rulesOf(layout: Layout, home: string, changes: readonly Seen[]): readon
     (name: string, ...whats: readonly Change["what"][]) =>
     ({ what, subject }: Change): boolean =>
       what === "voice" || (subject === name && whats.includes(what))
-  const links = changes
-    .filter(({ what, to }) => what === "link" && to === "down")
-    .map(({ by, subject }) => linkName(by, subject))
+  const cuts = changes.filter(({ what, to }) => what === "link" && to === "down")
+  const links = new Map(cuts.map((cut) => [linkName(cut.by, cut.subject), cut]))
   return [
     ...layout.services.map(
       (name): Rule => ({
@@ -226,14 +225,16 @@ function rulesOf(layout: Layout, home: string, changes: readonly Seen[]): readon
           stateIn: (views) => wanState(name, atSite(views, home, layout)),
         }),
       ),
-    ...[...new Set(links)].toSorted().map(
-      (name): Rule => ({
-        kind: "link",
-        name,
-        needs: ({ what }) => what === "link",
-        stateIn: (views) => linkState(name, views, layout),
-      }),
-    ),
+    ...[...links]
+      .toSorted(([a], [b]) => (a < b ? -1 : 1))
+      .map(
+        ([name, cut]): Rule => ({
+          kind: "link",
+          name,
+          needs: ({ what }) => what === "link",
+          stateIn: (views) => linkState(cut, views, layout),
+        }),
+      ),
     ...layout.sites
       .flatMap(({ nodes }) => nodes)
       .map(

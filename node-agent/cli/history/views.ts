@@ -109,9 +109,8 @@ export function linkName(node: string, subject: string): string {
 }
 
 /** A link to a node that is no member says nothing about the cable. */
-export function linkState(name: string, views: Views, layout: Layout): State {
-  const [pair = "", number] = name.split(" link ")
-  const [a = "", b = ""] = pair.split("\u2013")
+export function linkState({ by: a, subject }: Seen, views: Views, layout: Layout): State {
+  const [b, number] = subject.split("/")
   const ends = [
     [a, b],
     [b, a],

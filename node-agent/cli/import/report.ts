@@ -119,11 +119,11 @@ function completed(draft: Draft, links: GivenLinks, cluster: string | undefined)
 
 /** No draft is written that `config check` or `import apply` would reject. */
 function checked(text: string, ledger: readonly LedgerEntry[]): ClusterConfig {
-  const read = readEditedText(text)
+  const read = readEditedText(text, "no draft was written")
   const errors = read.kind === "ok" ? hazardRefusals(undefined, read.value, kinds) : [read.error]
   if (read.kind === "ok" && errors.length === 0) return read.value
   print(ledgerLines(ledger).join("\n"))
-  throw usageFailure(errors.join("\n").replace("nothing has changed", "no draft was written"))
+  throw usageFailure(errors.join("\n"))
 }
 
 function write(file: string, text: string, force: boolean): void {

@@ -4,7 +4,7 @@
  */
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import { readEditedText } from "../../host/files/toml-file.ts"
+import { errorText, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
 import { usageFailure } from "../../processes/output.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
 import { hasTerminal } from "../operator/action.ts"
@@ -80,9 +80,8 @@ function whyNoGate(gated: Draft, name: string): string | undefined {
   const { resources = [] } = gated.services.find((each) => each.name === name) ?? {}
   if (!resources.some((each) => "address" in each || "addresses" in each))
     return "it has no virtual IP to block"
-  const read = readEditedText(draftText(gated))
-  const error = read.kind === "ok" ? hazardRefusals(undefined, read.value, kinds)[0] : read.error
-  return (
-    error && `the gate cannot fence it (${error.split("\n").find((line) => line.includes("[")) ?? error})`
-  )
+  const read = readConfigText(draftText(gated), sha256Hex)
+  const [error] =
+    read.kind === "ok" ? hazardRefusals(undefined, read.value, kinds) : read.error.map(errorText)
+  return error && `the gate cannot fence it (${error})`
 }

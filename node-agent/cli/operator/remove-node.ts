@@ -9,7 +9,6 @@ import { changeLines } from "../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { departedDetail } from "../../core/recovery/install.ts"
 import type { NodeStatus } from "../../core/status.ts"
-import { notIdle } from "../../host/control/history/answers.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
 import { clusterFactsIn } from "../../preview/cluster-model.ts"
 import { evacuationObstacle } from "../../preview/moves.ts"
@@ -184,7 +183,7 @@ async function retire(node: NodeConfig, runtimeDirectory: string): Promise<boole
   const peer = { ...node, state: "alive" as const }
   let answer = await askNode(runtimeDirectory, peer, { kind: "leave" })
   // The node judges by its last status, which may be a second old.
-  for (let tries = 0; answer.kind === "error" && answer.error.includes(notIdle) && tries < 10; tries += 1) {
+  for (let tries = 0; answer.code === "not-idle" && tries < 10; tries += 1) {
     await sleep(500)
     answer = await askNode(runtimeDirectory, peer, { kind: "leave" })
   }

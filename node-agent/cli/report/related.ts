@@ -1,8 +1,9 @@
 /** Selects what belongs to an incident: the episodes with its subject at its time, and their entries. */
 import { endsOf } from "../../../protocol/events/catalogue.ts"
 import { interruptions } from "../../../protocol/events/interruptions.ts"
+import { namesIn } from "../../../protocol/events/recorded.ts"
 import { type Episode, episodesIn } from "../../../worker/dashboard/timeline/episodes.ts"
-import { type Layout, type Past, siteOfNode } from "../../../worker/dashboard/timeline/model.ts"
+import { type Layout, membersOf, type Past, siteOfNode } from "../../../worker/dashboard/timeline/model.ts"
 import type { HistoryLine } from "../history/merge.ts"
 import type { ReportedIncident } from "./markdown.ts"
 
@@ -116,15 +117,9 @@ function isPlanned({ cause }: Episode, own: readonly string[]): boolean {
   return cause.kind === "command" || cause.kind === "placement"
 }
 
-/** The names in a subject such as `main/north`, `voice:north` or `a1-a2 link 1`. */
-function namesIn(subject: string): readonly string[] {
-  const [, a, b] = /^([^-]+)-([^-]+) link \d+$/.exec(subject) ?? []
-  return a === undefined || b === undefined ? [subject, ...subject.split(/[/: ]/)] : [subject, a, b]
-}
-
 function subjectsOf({ cause, absences }: Episode, layout: Layout): readonly string[] {
   return [
-    ...("name" in cause ? cause.name.split(" and ") : []),
+    ...("name" in cause ? membersOf(cause) : []),
     ...absences.flatMap(({ service, from }) =>
       [service, from, siteOfNode(layout, from)].flatMap((name) => name ?? []),
     ),

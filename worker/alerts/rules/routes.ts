@@ -1,6 +1,7 @@
 /** Finds the receivers of an incident, including those of its escalation steps. Pure. */
 
 import type { EventKind } from "../../../protocol/events/catalogue.ts"
+import { receiverIn } from "../../../protocol/events/recorded.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import type { Incident } from "../incidents.ts"
@@ -58,8 +59,7 @@ export function targetsOf(
 export function failingReceivers(incidents: Iterable<Incident>): ReadonlySet<string> {
   const failing = new Set<string>()
   for (const incident of incidents) {
-    if (incident.kind === failingKind && incident.phase === "open")
-      failing.add(incident.subject.replace(/^receiver /, ""))
+    if (incident.kind === failingKind && incident.phase === "open") failing.add(receiverIn(incident.subject))
   }
   return failing
 }

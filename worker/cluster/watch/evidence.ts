@@ -9,6 +9,7 @@
  */
 
 import { knownEntry, knownKind } from "../../../protocol/events/catalogue.ts"
+import { linkNumberIn } from "../../../protocol/events/recorded.ts"
 import type { NodeId, SiteId, WallTime } from "../../../protocol/units.ts"
 import type { ReportedVerdict } from "../../../protocol/witness/reported-verdict.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
@@ -133,7 +134,7 @@ function linkStanding(
   const links = report?.verdict?.links
   if (report === undefined || links === undefined) return undefined
   if (report.at < (beginnings.at(-1) ?? 0) + linkKnownAfterMs) return undefined
-  const number = Number(/ link (\d+)$/.exec(subject)?.[1])
+  const number = linkNumberIn(subject)
   const sender = nameOfNode(configuration, report.node)
   const other = sender === labels.node ? labels.peer : sender === labels.peer ? labels.node : undefined
   const { up = [], impaired = [] } = links.peers.find(({ name }) => name === other) ?? {}

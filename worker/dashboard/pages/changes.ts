@@ -1,5 +1,7 @@
 /** Who changed what, newest first. */
-import { commandPhrase, remarksOfAcceptance } from "../command-words.ts"
+
+import { remarksOfAcceptance } from "../../../protocol/events/recorded.ts"
+import { commandPhrase } from "../command-words.ts"
 import { type Element, h } from "../element.ts"
 import { time } from "../time.ts"
 import { empty, heading, note, panel, table } from "./parts.ts"

@@ -1,9 +1,11 @@
 /** Each time that a service did not run: for how long, how well that is known, and why. */
+
+import { recordedCommand } from "../../../protocol/events/recorded.ts"
 import type { StartSteps } from "../../../protocol/events/start-steps.ts"
-import type { Lane, Past, PastCommand, PastEvent, Span } from "./model.ts"
+import { type Lane, membersOf, type Past, type PastCommand, type PastEvent, type Span } from "./model.ts"
 
 export type Cause =
-  | { readonly kind: "node" | "site" | "shutdown" | "lease"; readonly name: string }
+  | ({ readonly kind: "node" | "site" | "shutdown" | "lease" } & Pick<Lane, "name" | "members">)
   | { readonly kind: "failure" | "split-brain"; readonly name: string; readonly detail: string }
   /** The service failed on the way to the node that an operator had named. */
   | { readonly kind: "failed-move"; readonly command: PastCommand; readonly detail: string }
@@ -140,7 +142,7 @@ function hasMovedAtOnce({ before, after }: Gap): boolean {
 /** When the site became unreachable, if it still was at that time. */
 function cutOffAt(site: string, at: number, { lanes }: Past): number | undefined {
   return lanes
-    .filter(({ kind, name }) => kind === "wan" && name.split(" and ").includes(site))
+    .filter((lane) => lane.kind === "wan" && membersOf(lane).includes(site))
     .flatMap(({ spans }) => spans)
     .find(({ state, from, to }) => state === "down" && from <= at && to >= at && at - from < commandLead)
     ?.from
@@ -188,14 +190,14 @@ function causeOf(gap: Gap, at: number, { start, reason }: Records, past: Past): 
       (lane) =>
         kinds.includes(lane.kind) &&
         // The witness has one lane for each pair of sites.
-        (lane.name === name || (after?.site !== site && lane.name.split(" and ").includes(name))) &&
+        (lane.name === name || (after?.site !== site && membersOf(lane).includes(name))) &&
         lane.spans.some(({ state, from, to }) => state === "down" && from <= until && to > at),
     )
 
   const isFailure = ({ kind, subject }: PastEvent): boolean =>
     kind === "service-failed" && subject === service
   const command = commandOf(gap, at, reason === "revoked", past)
-  const [verb, moved, target] = command?.what.split(" ") ?? []
+  const { kind: verb, subject: moved, target } = recordedCommand(command?.what ?? "")
   const isAstray = verb === "service-move" && moved === service && after?.node !== target
   const onTheWay = isAstray ? event(isFailure, end) : undefined
   if (command !== undefined && onTheWay !== undefined)
@@ -232,7 +234,7 @@ function commandOf(
   const since = Math.max(at - commandLead, before?.from ?? 0)
   const fitting = past.commands.filter((command) => {
     if (command.at < since || command.at > at + near / 4) return false
-    const [kind = "", subject] = command.what.split(/:? /)
+    const { kind, subject } = recordedCommand(command.what)
     const isJustBefore = at - command.at <= near
     if (kind === "node-standby") return subject === before?.node
     if (kind === "ticket-move") return after?.site !== before?.site

@@ -120,15 +120,16 @@ function joined({ lanes, sites, from }: TimelineData): readonly Lane[] {
   const groups = Map.groupBy(nodes, (lane) =>
     nodes.length > 3 && isQuiet(lane) && lane.spans.at(-1)?.state !== "down" ? storyOf(lane) : lane.name,
   )
-  const shared = [...groups.values()].flatMap(([first, ...others]) =>
-    first === undefined ? [] : [{ ...first, name: [first, ...others].map(({ name }) => name).join(", ") }],
-  )
+  const shared = [...groups.values()].flatMap((group) => {
+    const members = group.map(({ name }) => name)
+    return group.slice(0, 1).map((first) => ({ ...first, name: members.join(", "), members }))
+  })
   return [...lanes.filter(({ kind }) => kind !== "node"), ...shared]
 }
 
-function labelOf({ kind, name }: Lane): readonly Child[] {
+function labelOf({ kind, name, members = [name] }: Lane): readonly Child[] {
   const wide = (text: string): Element => h("span", { class: "wide" }, text)
-  const count = name.split(", ").length
+  const count = members.length
   switch (kind) {
     case "service":
       return [h("b", null, name)]
@@ -137,7 +138,7 @@ function labelOf({ kind, name }: Lane): readonly Child[] {
     case "vote":
       return ["Witness", wide("\u2019s vote")]
     case "wan":
-      return name.includes(" ") ? [name.replace(" and ", " \u2013 ")] : ["Link", wide(` to ${name}`)]
+      return count > 1 ? [members.join(" \u2013 ")] : ["Link", wide(` to ${name}`)]
     case "site":
       return [wide("Posts of "), name]
     default:

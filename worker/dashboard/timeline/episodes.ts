@@ -3,7 +3,7 @@
  * interrupted. The timeline of both dashboards and `quorumbeat report` are made from this.
  */
 import { type Absence, absencesIn, type Cause } from "./absences.ts"
-import type { Lane, Past, Span } from "./model.ts"
+import { type Lane, membersOf, type Past, type Span } from "./model.ts"
 
 export interface Episode {
   /** `node`, `wan` and `site` are troubles that are not known to have interrupted a service. */
@@ -38,7 +38,7 @@ export function episodesIn(past: Past): readonly Episode[] {
       (each) =>
         "name" in each.cause &&
         "name" in cause &&
-        cause.name.split(" and ").includes(each.cause.name) &&
+        membersOf(cause).includes(each.cause.name) &&
         each.cause.kind !== "lease" &&
         each.begin <= end &&
         each.end + togetherMs >= begin,
@@ -69,7 +69,7 @@ function interruptionOf(absences: readonly [Absence, ...Absence[]], past: Past):
   return { kind, begin, end, isOver, cause, absences, hadVote: hadVote(begin, end, past), wasHarmless: false }
 }
 
-function troublesOf({ kind, name, spans }: Lane, past: Past): readonly Episode[] {
+function troublesOf({ kind, spans, ...named }: Lane, past: Past): readonly Episode[] {
   if (kind !== "node" && kind !== "wan" && kind !== "site") return []
   return spans.flatMap(({ state, from: begin, to: end }, index): Episode[] => {
     const isNew = spans[index - 1]?.state === "up" || (begin === past.from && end === past.until)
@@ -78,11 +78,11 @@ function troublesOf({ kind, name, spans }: Lane, past: Past): readonly Episode[]
     const isPlanned = past.events.some(
       (each) =>
         each.kind === "node-down" &&
-        each.subject === name &&
+        each.subject === named.name &&
         each.severity === "info" &&
         Math.abs(each.at - begin) < togetherMs,
     )
-    const cause = { kind: kind === "node" ? (isPlanned ? "shutdown" : "node") : "site", name } as const
+    const cause = { kind: kind === "node" ? (isPlanned ? "shutdown" : "node") : "site", ...named } as const
     const wasHarmless = past.lanes.every(
       (lane) =>
         lane.kind !== "service" ||

@@ -155,7 +155,7 @@ function isOwn({ id, kind }: WitnessEvent): boolean {
   return id.startsWith(`${kind}:`)
 }
 
-type Subject = Pick<Lane, "kind" | "name">
+type Subject = Pick<Lane, "kind" | "name" | "members">
 type States = Map<string, State>
 
 function subjectsOf(
@@ -163,13 +163,13 @@ function subjectsOf(
   events: readonly WitnessEvent[],
 ): readonly Subject[] {
   const links = events.filter(({ kind }) => kind === "link-down").map(({ subject }) => subject)
-  const pairs = sites.flatMap((a, index) => sites.slice(index + 1).map((b) => `${a.name} and ${b.name}`))
+  const pairs = sites.flatMap((a, index) => sites.slice(index + 1).map((b) => [a.name, b.name]))
   const named = (kind: Lane["kind"], names: readonly string[]) => names.map((name) => ({ kind, name }))
   return [
     ...named("service", services),
     ...named("ticket", sites.length > 1 ? tickets : []),
     ...named("vote", [""]),
-    ...named("wan", pairs),
+    ...pairs.map((members): Subject => ({ kind: "wan", name: members.join(" and "), members })),
     ...named(
       "site",
       sites.map(({ name }) => name),
@@ -277,12 +277,12 @@ function apply(event: WitnessEvent, states: States, witnessed: Witnessed): boole
 }
 
 /** What a silent site last reported is not known to be true any more. */
-function shownState({ kind, name }: Subject, states: States, layout: Layout): State {
+function shownState({ kind, name, members = [] }: Subject, states: States, layout: Layout): State {
   const isHeard = (site: string | undefined): boolean => states.get(`site ${site}`)?.state !== "down"
   const names = layout.sites.map((site) => site.name)
   const isCut = (a: string | undefined, b: string): boolean => states.get(`hears ${a} ${b}`)?.state === "down"
   if (kind === "wan") {
-    const [a = "", b = ""] = name.split(" and ")
+    const [a = "", b = ""] = members
     const isKnown = [a, b].some((site) => states.get(`site ${site}`)?.state === "up")
     return isCut(a, b) || isCut(b, a) ? down : isKnown ? up : unknown
   }

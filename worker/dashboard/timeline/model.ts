@@ -18,6 +18,8 @@ export interface Lane {
   /** `wan` is the link to another site, and `site` the path from a site to the witness. */
   readonly kind: "service" | "ticket" | "vote" | "wan" | "site" | "link" | "node"
   readonly name: string
+  /** The sites or nodes that `name` lists, if the lane is about several. */
+  readonly members?: readonly string[] | undefined
   /** In order and without gaps. */
   readonly spans: readonly Span[]
 }
@@ -67,6 +69,10 @@ export interface Layout {
 }
 
 export const unknown: State = { state: "unknown" }
+
+export function membersOf({ name, members }: Pick<Lane, "name" | "members">): readonly string[] {
+  return members ?? [name]
+}
 
 export function siteOfNode({ sites }: Pick<Layout, "sites">, node: string | undefined): string | undefined {
   return sites.find(({ nodes }) => node !== undefined && nodes.includes(node))?.name

@@ -111,7 +111,7 @@ export function titleText(episode: Episode): string {
     case "node":
       return `${name} ${cause.kind === "shutdown" ? "shut down" : "down"} ${lasted}`
     case "wan":
-      return name.includes(" ") ? `No link between ${name} ${lasted}` : `${name} silent ${lasted}`
+      return "members" in cause ? `No link between ${name} ${lasted}` : `${name} silent ${lasted}`
     case "site":
       return `${name} silent ${lasted}`
   }

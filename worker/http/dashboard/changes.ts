@@ -1,4 +1,6 @@
 /** The witness's audit log in words. */
+
+import { silenceReasonIn } from "../../../protocol/events/recorded.ts"
 import type { ChangeRow } from "../../dashboard/pages/changes.ts"
 
 /** In the format of the API. */
@@ -21,8 +23,7 @@ function wordsOf(kind: string, subject: string): Pick<ChangeRow, "what" | "href"
     case "resolve":
       return { what: `Resolved incident ${subject.slice(0, 8)}`, href: incident }
     case "silence": {
-      // Earlier releases stored only the number of matchers.
-      const reason = /^\d+ matchers: (.*)$/s.exec(subject)?.[1]
+      const reason = silenceReasonIn(subject)
       return { what: reason === undefined ? `Silenced ${subject}` : `Added a silence: ${reason}` }
     }
     case "end-silence":

@@ -24,7 +24,7 @@ import { action } from "../../command-line/description.ts"
 import { readInput } from "../../input.ts"
 import { aligned } from "../../table.ts"
 import { siteLossLines } from "../site-loss.ts"
-import { findSelf, readConfiguration, withPartialAdvice } from "../this-node.ts"
+import { findSelf, partialAdvice, readConfiguration } from "../this-node.ts"
 import { warningsOf } from "../warnings.ts"
 import { betweenSitesDocument, betweenSitesLines } from "./between-sites.ts"
 import { profileLines } from "./profile-lines.ts"
@@ -73,7 +73,7 @@ must be the same on every node. If the file has errors, the command prints them 
   exitStatus:
     "0 valid, possibly with warnings; 1 with --resources, something is missing on this machine; 2 invalid.",
   async run({ words: [file], values, isJson }) {
-    const config = readConfiguration(file, withPartialAdvice)
+    const config = readConfiguration(file, partialAdvice)
     const tooLong = tooLongToApply(readInput(file))
     const warnings = [...warningsOf(config), ...(tooLong === undefined ? [] : [tooLong])]
     const machine = values.resources

@@ -152,11 +152,10 @@ function reportOf({ status, overview }: Answerer): object {
   return reported === undefined ? { error: "the overview is too large" } : siteReport(answer, reported)
 }
 
-export const notIdle = "it is not in standby, or still runs a service"
-
 function leaveIfIdle({ status, leave }: Answerer): object {
   const { node, services = [] } = status()?.status ?? {}
-  if (node?.standby !== true || services.some(({ owner }) => owner === node.name)) return { error: notIdle }
+  if (node?.standby !== true || services.some(({ owner }) => owner === node.name))
+    return { error: "it is not in standby, or still runs a service", code: "not-idle" }
   // The answer goes out first.
   setImmediate(leave)
   return {}
