@@ -13,8 +13,9 @@ import { type NodeId, serviceName } from "../../protocol/units.ts"
 import { kinds } from "../resources/kinds.ts"
 import { isUnmarkedActivation, readActivation } from "./control/services/activation-file.ts"
 import type { RecordedAddress } from "./files/address-record.ts"
+import { dropWaiting, removeAddress, restoreMark } from "./kernel/address-changes.ts"
 import { findTables } from "./kernel/gate/tables.ts"
-import { dropWaiting, holdersOf, removeAddress, restoreMark, unmarkedHoldersOf } from "./kernel/interface.ts"
+import { holdersOf, unmarkedHoldersOf } from "./kernel/interface.ts"
 import type { Native } from "./kernel/native.ts"
 
 export interface UnmarkedOptions {

@@ -16,7 +16,7 @@
 
 import { receiverIn } from "../../protocol/events/recorded.ts"
 import { type WallTime, wallTime } from "../../protocol/units.ts"
-import type { Circumstances, Group } from "../../worker/alerts/groups.ts"
+import type { Group, RoutingContext } from "../../worker/alerts/groups.ts"
 import type { PlacedEvent } from "../../worker/alerts/incidents.ts"
 import { newEvent } from "../../worker/alerts/new-event.ts"
 import type { Notification, Outcome } from "../../worker/alerts/notification.ts"
@@ -50,7 +50,7 @@ export interface Pager {
   /** When the witness became unreachable. Only valid while it is unreachable. */
   readonly awaySince: WallTime
   /** Recent events, with the time at which they were seen and whether the router has them. */
-  readonly seen: ReadonlyMap<string, Seen>
+  readonly seen: ReadonlyMap<string, PendingEvent>
   readonly alerts: AlertState
   readonly outbox: Outbox
   /** By conversation: the id that the receiving service assigned. */
@@ -61,7 +61,7 @@ export interface Pager {
   readonly former: readonly Receiver[]
 }
 
-interface Seen {
+interface PendingEvent {
   readonly event: PlacedEvent
   readonly at: WallTime
   readonly isTaken: boolean
@@ -107,7 +107,7 @@ export const idlePager: Pager = {
 }
 
 /** The rules of this node, and the cluster's name. */
-export type Setting = Pick<Circumstances, "rules" | "cluster">
+export type Setting = Pick<RoutingContext, "rules" | "cluster">
 
 /** Brings the pager up to `now` with a new status of the node. */
 export function observe(
@@ -128,9 +128,9 @@ export function observe(
   const open = [...pager.seen.values()].filter(({ isTaken }) => !isTaken)
   const old = open.filter(({ at }) => at < known).map(({ event }) => event)
   const fresh = open.filter(({ at }) => at >= known).map(({ event }) => event)
-  const circumstances: Circumstances = { cluster, rules, silences: [], publicUrl: undefined }
+  const circumstances: RoutingContext = { cluster, rules, silences: [], publicUrl: undefined }
   const silent = { ...circumstances, rules: { ...rules, receiver: [] } }
-  const follow = (state: AlertState, events: readonly PlacedEvent[], where: Circumstances) =>
+  const follow = (state: AlertState, events: readonly PlacedEvent[], where: RoutingContext) =>
     advance(
       state,
       events.map((event) => ({ event, cluster })),
@@ -190,7 +190,7 @@ function withFormer(pager: Pager, old: Receiver, { rules, cluster }: Setting, no
     announced: renamed(pager.announced),
     references: renamed(pager.references),
   }
-  const circumstances: Circumstances = { cluster, rules, silences: [], publicUrl: undefined }
+  const circumstances: RoutingContext = { cluster, rules, silences: [], publicUrl: undefined }
   const carried = (group: Group): Group | undefined => (closed.includes(group) ? undefined : group)
   // Unless the node is paging, the witness reports what is still open.
   if (pager.mode !== "paging") {
@@ -291,7 +291,7 @@ function changed(pager: Pager, { outbox, events }: Changed, setting: Setting, no
   if (events.length === 0 || pager.mode !== "paging") return next
   const { cluster, rules } = setting
   const signals = events.map((event) => ({ event, cluster }))
-  const circumstances: Circumstances = { cluster, rules, silences: [], publicUrl: undefined }
+  const circumstances: RoutingContext = { cluster, rules, silences: [], publicUrl: undefined }
   const { state, notifications } = advance(next.alerts, signals, circumstances, now)
   return withAlerts(next, state, notifications, now)
 }
@@ -343,7 +343,7 @@ function withSeen(
   // A control process that has just started also sees old events, which the previous one has handled.
   const seenAt = ({ at }: PlacedEvent): WallTime => (isNew && at < now ? at : now)
   const added = fresh.map((event) => [event.id, { event, at: seenAt(event), isTaken: false }] as const)
-  const all = new Map<string, Seen>([...seen, ...added])
+  const all = new Map<string, PendingEvent>([...seen, ...added])
   for (const event of unstored)
     if (!all.get(event.id)?.isTaken) all.set(event.id, { event, at: now, isTaken: false })
   // An event that is still in the status would be taken again if it were forgotten.

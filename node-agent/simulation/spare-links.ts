@@ -18,7 +18,7 @@ interface Waiting {
   readonly left: number
 }
 
-interface Surroundings {
+interface Scheduler {
   now(): number
   after(delay: number, run: () => void): void
 }
@@ -27,10 +27,10 @@ export class SpareLinks {
   /** The queue of each line. No entry: the line is free. */
   readonly #lines = new Map<string, readonly Waiting[]>()
   readonly #random: Random
-  readonly #around: Surroundings
+  readonly #around: Scheduler
   #diskBusyUntil = 0
 
-  constructor(random: Random, around: Surroundings) {
+  constructor(random: Random, around: Scheduler) {
     this.#random = random
     this.#around = around
   }

@@ -11,7 +11,7 @@ import type { Incident, PlacedEvent } from "../../worker/alerts/incidents.ts"
 import { type AlertState, advance, nextAdvance, noAlerts } from "../../worker/alerts/router.ts"
 import { parseConfiguration, type WitnessConfiguration } from "../../worker/arbiter/configuration.ts"
 import { expire, newRecord, type Receipt, receive, type WitnessRecord } from "../../worker/cluster/record.ts"
-import { standingOf } from "../../worker/cluster/watch/evidence.ts"
+import { conditionStateOf } from "../../worker/cluster/watch/evidence.ts"
 import type { WorldOptions } from "../simulation/world/world.ts"
 import { World } from "../simulation/world/world.ts"
 import { circumstances } from "../unit/worker/alerts/alert-builder.ts"
@@ -92,7 +92,7 @@ export class WitnessedWorld {
 
   #evidence(): Evidence {
     return {
-      standing: (condition) => standingOf(condition, this.#record.watch, this.#configuration),
+      standing: (condition) => conditionStateOf(condition, this.#record.watch, this.#configuration),
       isOutdated: (event) => isOutdatedBy(event, this.#events.values()),
     }
   }

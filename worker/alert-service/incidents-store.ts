@@ -8,7 +8,7 @@ import { assert } from "../../protocol/assert.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { Evidence } from "../alerts/evidence.ts"
-import type { Circumstances, Group } from "../alerts/groups.ts"
+import type { Group, RoutingContext } from "../alerts/groups.ts"
 import { acknowledged, type Incident, type PlacedEvent, resolvedBy } from "../alerts/incidents.ts"
 import type { Notification } from "../alerts/notification.ts"
 import {
@@ -131,7 +131,7 @@ export class IncidentsStore {
     this.#apply(reroute(this.#state, this.#circumstances(), now, carried), now)
   }
 
-  #circumstances(): Circumstances {
+  #circumstances(): RoutingContext {
     const { cluster, publicUrl } = this.#dependencies
     return { cluster: cluster(), publicUrl: publicUrl(), rules: this.#rules, silences: this.#silences }
   }

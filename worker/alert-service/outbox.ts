@@ -262,7 +262,7 @@ export class StoredOutbox {
     notification: Notification,
     receiver: Receiver,
     context: Omit<RequestContext, "now">,
-  ): Promise<Answered> {
+  ): Promise<AttemptResult> {
     const startedAt = readClock()
     const request = await requestFor(notification, receiver, { now: startedAt, ...context })
     if (request === undefined) return { startedAt, ms: 0, status: undefined, outcome: undefined }
@@ -332,7 +332,7 @@ export class StoredOutbox {
   }
 }
 
-interface Answered {
+interface AttemptResult {
   readonly startedAt: WallTime
   readonly ms: number
   readonly status: number | undefined

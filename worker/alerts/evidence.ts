@@ -14,7 +14,7 @@ import type { Labels } from "./rules/matchers.ts"
  * will report the condition again if it persists. `removed`: its subject is no longer in the configuration.
  * `unknown`: only events are available.
  */
-export type Standing = "lasts" | "ended" | "restarted" | "removed" | "unknown"
+export type ConditionState = "lasts" | "ended" | "restarted" | "removed" | "unknown"
 
 /** The part of an incident that the evidence is about. */
 export interface Condition {
@@ -28,7 +28,7 @@ export interface Condition {
 }
 
 export interface Evidence {
-  readonly standing: (condition: Condition) => Standing
+  readonly standing: (condition: Condition) => ConditionState
   /** Whether the node that sent this event has since reported that the condition ended. */
   readonly isOutdated: (event: PlacedEvent) => boolean
   /** Set at the witness, which gets each event once. A node that pages also replays events that were sent. */

@@ -48,7 +48,7 @@ export interface Group {
   readonly repeat: number
 }
 
-export interface Circumstances {
+export interface RoutingContext {
   readonly cluster: string
   readonly rules: AlertRules
   readonly silences: readonly Silence[]
@@ -148,7 +148,7 @@ export function released(
 export function checkGroup(
   group: Group,
   incidents: ReadonlyMap<string, Incident>,
-  circumstances: Circumstances,
+  circumstances: RoutingContext,
   now: WallTime,
 ): CheckedGroup {
   const members = Object.keys(group.members).flatMap((id) => {
@@ -164,7 +164,7 @@ interface View {
   readonly members: readonly Incident[]
   readonly firing: readonly Incident[]
   readonly incidents: ReadonlyMap<string, Incident>
-  readonly circumstances: Circumstances
+  readonly circumstances: RoutingContext
   readonly now: WallTime
 }
 

@@ -21,7 +21,14 @@ import { type CatalogueEntry, entryOfKind } from "../../protocol/events/catalogu
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { ReportedEvent, Severity } from "../../protocol/witness/summaries.ts"
-import { type Evidence, isBefore, noEvidence, type Origin, originOf, type Standing } from "./evidence.ts"
+import {
+  type ConditionState,
+  type Evidence,
+  isBefore,
+  noEvidence,
+  type Origin,
+  originOf,
+} from "./evidence.ts"
 import { clearHold, flapWindowMs, recoveryTime, withBeginning } from "./flapping.ts"
 import { newEvent } from "./new-event.ts"
 import { newIncident, subjectOf } from "./new-incident.ts"
@@ -116,7 +123,7 @@ export function isMomentary({ phase, dueAt }: Incident): boolean {
 }
 
 /** The inputs for evaluating incidents. */
-export interface Judgement {
+export interface IncidentContext {
   readonly rules: Readonly<Record<string, KindRule>>
   readonly evidence: Evidence
 }
@@ -125,7 +132,7 @@ export interface Judgement {
 export function takeSignal(
   incidents: Incidents,
   signal: Signal,
-  judgement: Judgement,
+  judgement: IncidentContext,
   now: WallTime,
 ): Incidents {
   const { event } = signal
@@ -155,7 +162,7 @@ export function takeSignal(
 export function contradicted(
   incidents: Incidents,
   { standing }: Evidence,
-): readonly (readonly [string, Incident, Standing])[] {
+): readonly (readonly [string, Incident, ConditionState])[] {
   return [...incidents].flatMap(([symptom, incident]) => {
     const { phase } = incident
     if (phase === "resolved") return []
@@ -169,8 +176,8 @@ export function contradicted(
 /** Ends or reopens an incident to match the evidence. */
 export function corrected(
   incident: Incident,
-  standing: Standing,
-  { rules }: Judgement,
+  standing: ConditionState,
+  { rules }: IncidentContext,
   now: WallTime,
 ): Incident {
   if (standing === "removed") return resolved(incident, "its subject was removed from the configuration", now)
@@ -232,7 +239,7 @@ export function recovered(incident: Incident, now: WallTime): Incident {
 }
 
 /** The second half: `was` is the recovered incident, and `is` has the news about the condition. */
-export function relapse(was: Incident, is: Incident, { rules }: Judgement, now: WallTime): Incident {
+export function relapse(was: Incident, is: Incident, { rules }: IncidentContext, now: WallTime): Incident {
   const entry = entryOfKind(is.kind, "warning")
   const forMs = rules[is.kind]?.forMs ?? (entry.effect === "opens" ? entry.forMs : 0)
   const again: Incident = {
@@ -346,7 +353,7 @@ function resolveIfEnded(
   }: {
     readonly entry: CatalogueEntry
     readonly signal: Signal
-    readonly judgement: Judgement
+    readonly judgement: IncidentContext
     readonly now: WallTime
   },
 ): Incidents {
@@ -387,7 +394,7 @@ function end(
   incidents: Incidents,
   kind: string,
   signal: Signal,
-  { rules, evidence }: Judgement,
+  { rules, evidence }: IncidentContext,
   now: WallTime,
 ): Incidents {
   const symptom = symptomOf(kind, subjectOf(entryOfKind(kind, "warning"), signal))

@@ -42,7 +42,7 @@ export type Permission =
   | { readonly kind: "now"; readonly limit: RateLimit }
   | { readonly kind: "later"; readonly at: WallTime; readonly reason: string }
 
-export type Condition =
+export type ReceiverHealth =
   | { readonly kind: "well" }
   | { readonly kind: "failing" | "broken"; readonly since: WallTime; readonly reason: string }
 
@@ -76,7 +76,7 @@ export const freshLimit: RateLimit = {
 /** A limit as it was stored. Earlier versions reported a receiver whenever its breaker was open. */
 export function restoredLimit(stored: Partial<RateLimit>, now: WallTime): RateLimit {
   const limit = { ...freshLimit, ...stored }
-  return { ...limit, isReported: stored.isReported ?? conditionOf(limit, now).kind !== "well" }
+  return { ...limit, isReported: stored.isReported ?? receiverHealthOf(limit, now).kind !== "well" }
 }
 
 /** Whether an attempt is allowed at `now`. If so, the result contains the limit after that attempt. */
@@ -127,7 +127,7 @@ function answered(limit: RateLimit): RateLimit {
   return { ...limit, pausedUntil: wallTime(0), failures: 0, trialAt: wallTime(0), gone: false, reason: "" }
 }
 
-export function conditionOf(limit: RateLimit, now: WallTime): Condition {
+export function receiverHealthOf(limit: RateLimit, now: WallTime): ReceiverHealth {
   const { failures, failingSince: since, gone, reason } = limit
   if (gone) return { kind: "broken", since, reason }
   if (failures < failuresToOpen) return { kind: "well" }

@@ -9,12 +9,12 @@ import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import { type Evidence, noEvidence } from "./evidence.ts"
 import {
-  type Circumstances,
   checkGroup,
   type Group,
   groupKey,
   type Releases,
   type Remark,
+  type RoutingContext,
   released,
 } from "./groups.ts"
 import {
@@ -22,10 +22,10 @@ import {
   corrected,
   expireIncidents,
   type Incident,
+  type IncidentContext,
   type Incidents,
   isMomentary,
   isRelapse,
-  type Judgement,
   type KindRule,
   nextExpiry,
   noted,
@@ -59,7 +59,7 @@ export const noAlerts: AlertState = { incidents: new Map(), groups: new Map() }
 export function advance(
   state: AlertState,
   signals: readonly Signal[],
-  circumstances: Circumstances,
+  circumstances: RoutingContext,
   now: WallTime,
 ): Advanced {
   const { rules, cluster, evidence = noEvidence } = circumstances
@@ -92,7 +92,10 @@ function symptomIn(signal: Signal): string {
 function settleWithRelapses(
   { incidents: before, groups }: AlertState,
   incidents: Incidents,
-  { circumstances, judgement }: { readonly circumstances: Circumstances; readonly judgement: Judgement },
+  {
+    circumstances,
+    judgement,
+  }: { readonly circumstances: RoutingContext; readonly judgement: IncidentContext },
   now: WallTime,
 ): Advanced {
   const ended = [...before].flatMap(([symptom, was]) =>
@@ -118,7 +121,7 @@ export function withIncident(
   state: AlertState,
   change: (incident: Incident) => Incident,
   id: string,
-  circumstances: Circumstances,
+  circumstances: RoutingContext,
   now: WallTime,
 ): Advanced {
   const changed = [...state.incidents].map(([symptom, incident]) => {
@@ -134,7 +137,7 @@ export function withIncident(
  */
 export function reroute(
   state: AlertState,
-  circumstances: Circumstances,
+  circumstances: RoutingContext,
   now: WallTime,
   carried: (group: Group) => Group | undefined = (group) => group,
 ): Advanced {
@@ -151,7 +154,7 @@ export function reroute(
 }
 
 /** Checks all groups again, after a silence was created or ended. */
-export function recheckGroups(state: AlertState, circumstances: Circumstances, now: WallTime): Advanced {
+export function recheckGroups(state: AlertState, circumstances: RoutingContext, now: WallTime): Advanced {
   return settle(state, new Map(), circumstances, now)
 }
 
@@ -193,7 +196,7 @@ function kindRules({ kind }: AlertRules): Readonly<Record<string, KindRule>> {
 function settle(
   state: AlertState,
   before: Incidents,
-  circumstances: Circumstances,
+  circumstances: RoutingContext,
   now: WallTime,
   { closing = [], only }: { readonly closing?: readonly string[]; readonly only?: ReadonlySet<string> } = {},
 ): Advanced {
@@ -249,7 +252,7 @@ function enrol(
   { groups, incidents }: AlertState,
   changed: readonly (readonly [string, Incident])[],
   byId: ReadonlyMap<string, Incident>,
-  { rules }: Circumstances,
+  { rules }: RoutingContext,
   now: WallTime,
 ): { readonly groups: ReadonlyMap<string, Group>; readonly remarks: readonly Remark[] } {
   // A group that an older version has stored may have members that it has not sent.

@@ -32,7 +32,7 @@ import { type DeletedCluster, deletedCluster } from "./configuring.ts"
 import { clearHandover, type Handover, readHandover, storeHandover, successorIn } from "./handover.ts"
 import { type Counts, emptyMeter, type Meter, metered, withKeepalives } from "./meter.ts"
 import { newRecord, type Receipt, type WitnessRecord } from "./record.ts"
-import { standingOf } from "./watch/evidence.ts"
+import { conditionStateOf } from "./watch/evidence.ts"
 import { recalled } from "./watch/sites.ts"
 
 /** A cluster as this object knows it. */
@@ -335,7 +335,7 @@ export class ClusterStore {
   #evidence({ watch }: WitnessRecord, configuration: WitnessConfiguration): Evidence {
     return {
       isEachEventNew: true,
-      standing: (condition) => standingOf(condition, watch, configuration),
+      standing: (condition) => conditionStateOf(condition, watch, configuration),
       isOutdated: (event) => {
         const origin = originOf(event.id)
         if (origin === undefined) return false

@@ -1,6 +1,6 @@
 /** The checks and responses that the dashboards of the witness and of a node have in common. */
 import { securityHeaders } from "./document.ts"
-import type { Answered } from "./view.ts"
+import type { ActionResult } from "./view.ts"
 
 /** Guards against cross-site requests: browsers send the origin with each request other than GET. */
 export function isOwnPage({ headers }: Request): boolean {
@@ -23,7 +23,7 @@ export function html(status: number, document: string, headers?: Readonly<Record
 }
 
 /** The outcome of an operation, for the script of a page. A string is a refusal. */
-export function answered(status: number, outcome: Answered | string): Response {
-  const answer: Answered = typeof outcome === "string" ? { message: outcome, isDone: false } : outcome
+export function answered(status: number, outcome: ActionResult | string): Response {
+  const answer: ActionResult = typeof outcome === "string" ? { message: outcome, isDone: false } : outcome
   return secured(status, "application/json", JSON.stringify(answer))
 }

@@ -25,7 +25,7 @@ export type Live =
   | { readonly kind: "still" }
 
 /** The response to a request from the page. */
-export interface Answered {
+export interface ActionResult {
   readonly message: string
   readonly isDone: boolean
   /** It is not confirmed, but may still take effect. */

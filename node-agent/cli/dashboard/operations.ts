@@ -3,7 +3,7 @@ import { execFile } from "node:child_process"
 import { remarksOfAcceptance } from "../../../protocol/events/recorded.ts"
 import { oneLine } from "../../../protocol/printable.ts"
 import { commandPhrase } from "../../../worker/dashboard/command-words.ts"
-import type { Answered } from "../../../worker/dashboard/view.ts"
+import type { ActionResult } from "../../../worker/dashboard/view.ts"
 import type { CommandResult } from "../../core/step/effects.ts"
 import { parseCommand } from "../../host/control/api/command-schema.ts"
 import { commandWords } from "../../host/control/history/command-words.ts"
@@ -40,7 +40,7 @@ export class Operations {
     this.#runtimeDirectory = runtimeDirectory
   }
 
-  async carryOut(user: string, route: string, body: unknown): Promise<Answered> {
+  async carryOut(user: string, route: string, body: unknown): Promise<ActionResult> {
     const number = linkToRemove(route)
     if (number !== undefined) return this.#run(user, ["link", "remove", number, "--yes"])
     if (route === "POST links") return this.#run(user, ["link", "add", ...addressesIn(body)])
@@ -70,7 +70,7 @@ export class Operations {
   }
 
   /** Runs a multi-step command of this program as a child process. */
-  #run(user: string, words: readonly string[]): Promise<Answered> {
+  #run(user: string, words: readonly string[]): Promise<ActionResult> {
     const [program = process.execPath, ...first] = ownProgram()
     const parameters = [...first, ...words, "--runtime-dir", this.#runtimeDirectory]
     const env = { ...process.env, [operatorVariable]: user }
@@ -85,7 +85,7 @@ export class Operations {
 }
 
 /** The agent confirms that a command is stored, not that it has had its effect. */
-export function outcomeOf(recorded: string, result: CommandResult): Answered {
+export function outcomeOf(recorded: string, result: CommandResult): ActionResult {
   if (result.kind === "refused")
     return { message: result.message, isDone: false, isUncertain: result.reason === "timeout" }
   const warnings = remarksOfAcceptance(result.message)

@@ -3,10 +3,10 @@ import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { judge } from "../../verdict/verdict.ts"
 import type { Machine } from "./machine.ts"
 
-export type Verdict = "pass" | "warn" | "fail"
+export type CheckLevel = "pass" | "warn" | "fail"
 
 export interface Finding {
-  readonly verdict: Verdict
+  readonly verdict: CheckLevel
   /** The check could not tell. Its verdict is `warn`, because scripts know only the three verdicts. */
   readonly unknown?: true
   /** The observation, with the measured value. */
@@ -33,7 +33,7 @@ export const unknown = (reason: string, fix: string): Finding => ({
 })
 
 /** The result as the user sees it. */
-export const resultOf = ({ verdict, unknown }: Finding): Verdict | "unknown" =>
+export const resultOf = ({ verdict, unknown }: Finding): CheckLevel | "unknown" =>
   unknown ? "unknown" : verdict
 
 export const asRoot = "sudo quorumbeat doctor"

@@ -21,7 +21,7 @@ import {
   linkName,
   linkState,
   nodeState,
-  type Seen,
+  type ObservedChange,
   serviceState,
   ticketState,
   type Views,
@@ -85,8 +85,8 @@ export function pastOfNodes(
 }
 
 /** An agent before 0.3.0 left no sign of life, so its view ends with its last change. */
-function changesOf({ name: by, entries }: Source): readonly Seen[] {
-  const changes: Seen[] = []
+function changesOf({ name: by, entries }: Source): readonly ObservedChange[] {
+  const changes: ObservedChange[] = []
   let isWatching = false
   for (const entry of entries) {
     if (entry.kind !== "change") continue
@@ -105,9 +105,9 @@ function changesOf({ name: by, entries }: Source): readonly Seen[] {
 const quorumLagMax = 1_000
 
 /** A node that never gets quorum in a ring has none from the start of that ring, and proves nothing there. */
-function withQuorumLostAtOnce(changes: readonly Seen[]): readonly Seen[] {
+function withQuorumLostAtOnce(changes: readonly ObservedChange[]): readonly ObservedChange[] {
   const turns = changes.filter(({ what, to }) => what === "voice" || (what === "view" && to !== "none"))
-  const lostAt = new Map<Seen, number>()
+  const lostAt = new Map<ObservedChange, number>()
   for (const [index, loss] of turns.entries()) {
     const [ring, next] = [turns[index - 1], turns[index + 1]]
     const isForGood = loss.what === "voice" && loss.from === "held" && next?.what !== "voice"
@@ -124,14 +124,14 @@ interface Rule extends Pick<Lane, "kind" | "name"> {
 
 function laneOf(
   { kind, name, needs, stateIn }: Rule,
-  changes: readonly Seen[],
+  changes: readonly ObservedChange[],
   range: Pick<Past, "from" | "until">,
 ): Lane {
-  const views = new Map<string, Map<string, Seen>>()
+  const views = new Map<string, Map<string, ObservedChange>>()
   const relevant = changes.filter((each) => each.what === "agent" || each.what === "view" || needs(each))
   const points = relevant.flatMap((change, index) => {
     const { what, subject, to, from, by, at } = change
-    const view = views.get(by) ?? new Map<string, Seen>()
+    const view = views.get(by) ?? new Map<string, ObservedChange>()
     if (what === "agent") views.delete(by)
     else views.set(by, view)
     if (what === "start" || what === "stop")
@@ -150,13 +150,13 @@ function laneOf(
 }
 
 /** A service that is found running with the same owner and epoch, without a stop or start, was not away. */
-function withoutFalseGaps(spans: readonly Span[], records: readonly Seen[]): readonly Span[] {
-  const isRun = ({ what, to }: Seen): boolean => what === "service" && to === "running"
+function withoutFalseGaps(spans: readonly Span[], records: readonly ObservedChange[]): readonly Span[] {
+  const isRun = ({ what, to }: ObservedChange): boolean => what === "service" && to === "running"
   const ranOn = ({ node, to: begin }: Span, { from: end }: Span): boolean => {
     const [was, is] = [begin - 1, end].map((time) =>
       records.findLast((each) => isRun(each) && each.more.OWNER === node && each.at <= time),
     )
-    const isBreak = ({ what, from, to, by }: Seen): boolean =>
+    const isBreak = ({ what, from, to, by }: ObservedChange): boolean =>
       what === "start" ||
       what === "stop" ||
       (what === "service" &&
@@ -180,7 +180,7 @@ function withoutFalseGaps(spans: readonly Span[], records: readonly Seen[]): rea
   return kept
 }
 
-function rulesOf(layout: Layout, home: string, changes: readonly Seen[]): readonly Rule[] {
+function rulesOf(layout: Layout, home: string, changes: readonly ObservedChange[]): readonly Rule[] {
   const isAbout =
     (name: string, ...whats: readonly Change["what"][]) =>
     ({ what, subject }: Change): boolean =>

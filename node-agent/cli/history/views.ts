@@ -2,16 +2,16 @@
 import { type Layout, type State, siteOfNode, unknown } from "../../../worker/dashboard/timeline/model.ts"
 import type { Change } from "./sentences.ts"
 
-export type Seen = Change & { readonly at: number; readonly by: string }
+export type ObservedChange = Change & { readonly at: number; readonly by: string }
 
 /** By node, its last change of each `WHAT SUBJECT`. A node whose agent does not run is left out. */
-export type Views = ReadonlyMap<string, ReadonlyMap<string, Seen>>
+export type Views = ReadonlyMap<string, ReadonlyMap<string, ObservedChange>>
 
 const up: State = { state: "up" }
 const down: State = { state: "down" }
 
 /** The latest first. */
-function said(views: Views, key: string): readonly Seen[] {
+function said(views: Views, key: string): readonly ObservedChange[] {
   return [...views.values()].flatMap((view) => view.get(key) ?? []).toSorted((a, b) => b.at - a.at)
 }
 
@@ -23,7 +23,7 @@ function hasQuorum(node: string, views: Views, layout: Layout): boolean {
   return views.get(node)?.get(`voice ${siteOfNode(layout, node)}`)?.to === "held"
 }
 
-function membersIn({ more }: Seen): readonly string[] {
+function membersIn({ more }: ObservedChange): readonly string[] {
   return (more.MEMBERS ?? "").split(" ")
 }
 
@@ -109,7 +109,7 @@ export function linkName(node: string, subject: string): string {
 }
 
 /** A link to a node that is no member says nothing about the cable. */
-export function linkState({ by: a, subject }: Seen, views: Views, layout: Layout): State {
+export function linkState({ by: a, subject }: ObservedChange, views: Views, layout: Layout): State {
   const [b, number] = subject.split("/")
   const ends = [
     [a, b],

@@ -51,10 +51,10 @@ export interface Place {
  * `refused`: cannot be expressed safely, so the service that depends on it is not in the draft.
  */
 export const verdicts = ["kept", "changed", "lost", "refused"] as const
-export type Verdict = (typeof verdicts)[number]
+export type ImportStatus = (typeof verdicts)[number]
 
 export interface LedgerEntry extends Place {
-  readonly verdict: Verdict
+  readonly verdict: ImportStatus
   /** Names the setting, for example `vrrp_instance shop: priority`. */
   readonly setting: string
   /** What it has become, or why it has not. Begins with "not needed" if nothing is missed. */
@@ -68,7 +68,7 @@ export type Explanation = string | Pick<LedgerEntry, "reason" | "isNeedless">
 export const withoutReview = (reason: string): Exclude<Explanation, string> => ({ reason, isNeedless: true })
 export const notNeeded = (why: string): Exclude<Explanation, string> => withoutReview(`not needed: ${why}`)
 
-export function remarkOf(verdict: Verdict, why: Explanation): Remark {
+export function remarkOf(verdict: ImportStatus, why: Explanation): Remark {
   return { verdict, ...(typeof why === "string" ? { reason: why } : why) }
 }
 

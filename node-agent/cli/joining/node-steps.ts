@@ -24,7 +24,7 @@ export interface NodeSteps {
   readonly later: readonly Step[]
 }
 
-export interface Circumstances {
+export interface JoinContext {
   /** The site of the inviting node. */
   readonly own: string
   readonly wans: ReadonlyMap<string, Wan>
@@ -35,7 +35,7 @@ export interface Circumstances {
 export function stepsWithNode(
   file: File,
   node: NewNode,
-  { own, wans, continues }: Circumstances,
+  { own, wans, continues }: JoinContext,
 ): Result<NodeSteps, string> {
   const { text, active } = file
   const target = fileWithNode(file, node, wans)

@@ -55,7 +55,7 @@ const options = {
   ...agentOption,
 } as const satisfies Options
 
-type Asked = Values<typeof options>
+type AddOptions = Values<typeof options>
 
 export const addService = action({
   summary: "add a virtual IP, a systemd unit or PostgreSQL to the running cluster",
@@ -88,7 +88,7 @@ that cannot stop them, unless every node has a fence device. Repeating the comma
   },
 })
 
-async function add(name: string, asked: Asked): Promise<number> {
+async function add(name: string, asked: AddOptions): Promise<number> {
   const runtimeDirectory = asked["runtime-dir"]
   const { text: current, active } = await currentFile(runtimeDirectory)
   refuseUnfinished(active)
@@ -189,7 +189,7 @@ function withOptionNames(errors: string, name: string, text: string): string {
 /** The addresses come before the units, which may listen on them. A database always comes first. */
 function partsOf(
   name: string,
-  { ip, device, unit, postgresql, ...asked }: Asked,
+  { ip, device, unit, postgresql, ...asked }: AddOptions,
   active: ClusterConfig,
 ): NewService {
   if (unit.length === 0 && asked["shared-data"] !== undefined)
@@ -267,7 +267,7 @@ function refuseUsedParts({ services, clones = [] }: ClusterConfig, added: Servic
   }
 }
 
-async function writesSharedData(asked: Asked, existing: ServiceConfig | undefined): Promise<boolean> {
+async function writesSharedData(asked: AddOptions, existing: ServiceConfig | undefined): Promise<boolean> {
   const given = asked["shared-data"]
   if (given !== undefined) return given === "yes"
   if (existing !== undefined) return existing.proof.kind === "watchdog" || existing.proof.kind === "operator"
@@ -294,7 +294,7 @@ function refuseDatabases(name: string, units: readonly string[]): void {
 async function creationRisk(
   plan: Plan,
   findings: readonly NodeFindings[],
-  asked: Asked,
+  asked: AddOptions,
 ): Promise<Risk | undefined> {
   const { name } = plan.service
   const copies = await copiesOf(name, plan, asked["runtime-dir"])
@@ -312,7 +312,7 @@ async function creationRisk(
 /** The gate fences addresses only, so a program without one needs more, whatever it writes. */
 async function fenced(
   planned: (keys: NewService["keys"]) => Plan,
-  asked: Asked,
+  asked: AddOptions,
   existing: ServiceConfig | undefined,
 ): Promise<Plan> {
   if (asked.ip.length > 0 && !(await writesSharedData(asked, existing))) {
@@ -326,7 +326,7 @@ async function fenced(
     : planned({ proof: "watchdog" })
 }
 
-function notAdded(name: string, findings: readonly NodeFindings[], { ip }: Asked): CommandFailure {
+function notAdded(name: string, findings: readonly NodeFindings[], { ip }: AddOptions): CommandFailure {
   const unable = unableNodes(findings, [name]).map((node) => node.name)
   const reasons = findings.flatMap(({ node, answer }) =>
     (answer.kind === "ok" ? answer.value : [])

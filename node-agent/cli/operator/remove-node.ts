@@ -57,13 +57,13 @@ interrupted and repeated, and changes nothing if the cluster has no such node.`,
     remove(name, { runtimeDirectory: values["runtime-dir"], yes: values.yes, isOff: values["is-off"] }),
 })
 
-interface Asked {
+interface RemoveOptions {
   readonly runtimeDirectory: string
   readonly yes: boolean
   readonly isOff: boolean
 }
 
-async function remove(name: string, asked: Asked): Promise<number> {
+async function remove(name: string, asked: RemoveOptions): Promise<number> {
   const { runtimeDirectory } = asked
   const file = await currentFile(runtimeDirectory)
   const { active } = file

@@ -49,16 +49,16 @@ which alerts were sent, and why others were not. INCIDENT is its id, as \`quorum
 
 type Range = Pick<Past, "from" | "until">
 
-interface Known {
+interface ClusterHistory {
   readonly past: Past
   readonly layout: Layout
 }
 
-function knownToNodes(sources: readonly Source[], config: ClusterConfig, range: Range): Known {
+function knownToNodes(sources: readonly Source[], config: ClusterConfig, range: Range): ClusterHistory {
   return { past: pastOfNodes(sources, config, range), layout: layoutOf(config) }
 }
 
-async function knownToWitness(api: WitnessApi, range: Range): Promise<Known> {
+async function knownToWitness(api: WitnessApi, range: Range): Promise<ClusterHistory> {
   const answer = succeeded(await readWitness(api, { method: "GET", path: "" }, answers.cluster))
   const witnessed = witnessedIn(answer)
   return { past: pastOfEvents(witnessed, range), layout: witnessed.layout }

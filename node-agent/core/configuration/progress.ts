@@ -1,8 +1,9 @@
 /** The progress of a configuration change, for the status (SPEC LC23, LC24). */
 import { elapsed, type Instant } from "../../../protocol/units.ts"
-import { isChangeProved, isRegistered } from "./change.ts"
+import { isRegistered } from "./change.ts"
 import { takesHolds } from "./holds.ts"
 import { whyWitnessIsNeeded } from "./lost-witness.ts"
+import { isChangeProved } from "./preconditions.ts"
 import { nextSettling } from "./spread.ts"
 import type { ChangeState } from "./state.ts"
 

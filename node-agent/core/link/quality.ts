@@ -14,20 +14,20 @@ const silentQuiet = 2
 
 const silentDown = 4
 
-export interface Judgement {
+export interface LinkQuality {
   readonly level: LinkLevel
   /** Text for operators; empty for `up`. */
   readonly reason: string
 }
 
-const good: Judgement = { level: "up", reason: "" }
+const good: LinkQuality = { level: "up", reason: "" }
 
 /** Judges a link by incoming frames alone. A frame is due every `stride` checks. */
 export function judgeIncoming(
   link: Pick<Link, "silent" | "expected" | "lost" | "samples" | "jitter" | "rtt" | "incoming">,
   thresholds: LinkThresholds,
   stride: number,
-): Judgement {
+): LinkQuality {
   if (link.silent >= silentDown * stride) return { level: "down", reason: "no frames arrive" }
   const jitter = link.samples.length < samplesMin ? 0 : link.jitter
   const rtt = link.samples.length < samplesMin ? 0 : (link.rtt ?? 0)
@@ -47,10 +47,10 @@ const betterShare = 0.8
 
 /** Rates both directions (SPEC LN4.2): the worse of this node's and the peer's measurements wins. */
 export function judgeLink(
-  incoming: Judgement,
+  incoming: LinkQuality,
   peerReport: Link["peerReport"],
   thresholds: LinkThresholds,
-): Judgement {
+): LinkQuality {
   if (incoming.level === "down" || peerReport === undefined || peerReport.state === "up") return incoming
   if (peerReport.state === "down") return { level: "down", reason: "no frames arrive at the peer" }
   if (incoming.level !== "up") return incoming

@@ -11,7 +11,7 @@ import { refused } from "../step/effects.ts"
 import type { AskCommand, NodeEvent } from "../step/events.ts"
 import { send } from "./send.ts"
 import { versionWith } from "./session.ts"
-import type { Answered, Asked, LinksState, LinksStep } from "./state.ts"
+import type { IncomingQuestion, LinksState, LinksStep, OutgoingQuestion } from "./state.ts"
 
 /** Timeout for the next part. The other node may have to run a command to produce it. */
 const timeout = millis(15_000)
@@ -66,7 +66,7 @@ export function onAnswer(step: LinksStep, from: NodeId, { id, part, parts, text 
   links.asked = links.asked.map((each) => (each === asked ? next : each))
 }
 
-function finish(step: LinksStep, asked: Asked, result: CommandResult): void {
+function finish(step: LinksStep, asked: OutgoingQuestion, result: CommandResult): void {
   const { links } = step.node
   links.asked = links.asked.filter((each) => each !== asked)
   step.effects.push({ kind: "answer-operator", request: asked.request, result })
@@ -101,7 +101,7 @@ function partsOf(text: string): readonly string[] {
   )
 }
 
-function answerPart(step: LinksStep, answered: Answered, part: number): void {
+function answerPart(step: LinksStep, answered: IncomingQuestion, part: number): void {
   const text = answered.parts?.[part]
   if (answered.parts === undefined || text === undefined) return
   keep(step, { ...answered, until: after(step.now, timeout) })
@@ -109,7 +109,7 @@ function answerPart(step: LinksStep, answered: Answered, part: number): void {
   send(step, from, { kind: "answer", id, part, parts: answered.parts.length, text })
 }
 
-function keep({ node: { links } }: LinksStep, answered: Answered): void {
+function keep({ node: { links } }: LinksStep, answered: IncomingQuestion): void {
   links.answered = [...links.answered.filter(({ from }) => from !== answered.from), answered]
 }
 
@@ -126,7 +126,7 @@ export function tickQuestions(step: LinksStep): void {
     links.answered = links.answered.filter(({ until }) => until > now)
 }
 
-function askAgain(step: LinksStep, asked: Asked): void {
+function askAgain(step: LinksStep, asked: OutgoingQuestion): void {
   const { links } = step.node
   const { to, id, parts, text } = asked
   const next = { ...asked, sendAgainAt: after(step.now, repeatAfter) }

@@ -150,7 +150,7 @@ export interface Ping {
 }
 
 /** A question to another node that waits for the rest of its answer. */
-export interface Asked {
+export interface OutgoingQuestion {
   /** The operator's request. */
   readonly request: number
   readonly to: NodeId
@@ -163,7 +163,7 @@ export interface Asked {
 }
 
 /** A question from another node. */
-export interface Answered {
+export interface IncomingQuestion {
   readonly from: NodeId
   readonly id: number
   /** The parts of the answer; undefined until the host has it. */
@@ -202,10 +202,10 @@ export interface Links {
   /** Pings that wait for their answers. */
   waiting: readonly Ping[]
   /** Questions of this node, at most one for each other node. */
-  asked: readonly Asked[]
+  asked: readonly OutgoingQuestion[]
   lastQuestion: number
   /** Questions of other nodes, the latest of each. */
-  answered: readonly Answered[]
+  answered: readonly IncomingQuestion[]
 }
 
 export function createLinks(self: NodeConfig, others: readonly NodeConfig[], now: Instant): Links {

@@ -7,7 +7,7 @@
 import { assert } from "../../../protocol/assert.ts"
 import type { Phase } from "../replicated/state.ts"
 import { withEntry } from "../step/step.ts"
-import type { Activation, Known, ServiceState } from "./state.ts"
+import type { Activation, LocalInstance, ServiceState } from "./state.ts"
 
 /** The triggers of transitions, worded as in docs/design.md ("Life of an activation"). */
 export const occasions = {
@@ -100,7 +100,7 @@ export function setActivation(node: ServiceState, activation: Activation): void 
 }
 
 /** The fields that an activation has in every phase, which carry over into the next one. */
-export function knownOf(activation: Activation): Known {
+export function knownOf(activation: Activation): LocalInstance {
   const { service, epoch, right, ended, reason, cause, failure, failuresHere, failedStops, probation } =
     activation
   return { service, epoch, right, ended, reason, cause, failure, failuresHere, failedStops, probation }

@@ -4,7 +4,7 @@
  * can compare its own list with it, and W14 and W15 do the rest. Pure.
  */
 import { sameRing } from "../../../protocol/units.ts"
-import { isWhole, type Partition, type Standing, standingOf } from "./partition.ts"
+import { isWhole, type Partition, type PartitionRole, roleOf } from "./partition.ts"
 import { ringIdOf, type VoteState } from "./state.ts"
 
 export interface Nodelist {
@@ -56,10 +56,10 @@ function hasAgreed({ agreed, configuration }: VoteState): boolean {
   return agreed !== undefined && nodelistOf(agreed).ids === nodelistIn(configuration.checksum)?.ids
 }
 
-/** As `standingOf`, but a majority needs the lease while nodes with another list may get it (SPEC QD11). */
-export function standingIn(state: VoteState, partition: Partition): Standing {
+/** As `roleOf`, but a majority needs the lease while nodes with another list may get it (SPEC QD11). */
+export function standingIn(state: VoteState, partition: Partition): PartitionRole {
   if (partition.isOtherWitness) return "minority"
-  const standing = standingOf(partition)
+  const standing = roleOf(partition)
   if (standing === "minority") return standing
   if (standing === "majority" && (isWhole(partition) || isJointMajority(state, partition))) return standing
   // Another member's claim would shorten the lease that marks this vote as kept (SPEC QD14).
@@ -69,10 +69,10 @@ export function standingIn(state: VoteState, partition: Partition): Standing {
 /** Whether the partition is a majority by its own list, and by the list that the witness uses. */
 function isJointMajority(state: VoteState, partition: Partition): boolean {
   const age = ageOf(state, partition)
-  if (standingOf(partition) !== "majority" || age === "older" || state.isUnregistered) return false
+  if (roleOf(partition) !== "majority" || age === "older" || state.isUnregistered) return false
   if (state.agreed === undefined) return age === "unknown"
   if (age === "newer" && !hasAgreed(state)) return false
-  return standingOf({ ...partition, configured: state.agreed }) === "majority"
+  return roleOf({ ...partition, configured: state.agreed }) === "majority"
 }
 
 /** Whether the partition claims the lease: for the vote, or for the right to register its list. */

@@ -37,9 +37,9 @@ export interface Partition {
  * `majority`: the vote changes nothing, or no other partition can have it too. `minority`: the vote would
  * not make the partition quorate. `rival`: another partition may want the vote, so the witness decides.
  */
-export type Standing = "majority" | "minority" | "rival"
+export type PartitionRole = "majority" | "minority" | "rival"
 
-export function standingOf({ algorithm, members, configured, needsHalf }: Partition): Standing {
+export function roleOf({ algorithm, members, configured, needsHalf }: Partition): PartitionRole {
   const present = configured.filter((node) => members.includes(node)).length
   if (configured.length > 0 && present === configured.length) return "majority"
   switch (algorithm) {

@@ -2,14 +2,11 @@
 import { isLinkLocal, zoned } from "../../../protocol/configuration/address.ts"
 import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
+import { addAddress, dropWaiting, removeAddress, restoreMark } from "../../host/kernel/address-changes.ts"
 import {
-  addAddress,
-  dropWaiting,
   type Holder,
   markedHoldersOf,
   type NetworkInterface,
-  removeAddress,
-  restoreMark,
   unmarkedHoldersOf,
 } from "../../host/kernel/interface.ts"
 import { attempt, type Native } from "../../host/kernel/native.ts"

@@ -5,8 +5,9 @@
  * The steps are aimed at the interface index 0. No interface has it, so the kernel refuses each of them.
  */
 import { type AdjustedInstant, elapsed, millis } from "../../../protocol/units.ts"
+import { addAddress } from "../../host/kernel/address-changes.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
-import { addAddress, type NetworkInterface, type PrefixedAddress } from "../../host/kernel/interface.ts"
+import type { NetworkInterface, PrefixedAddress } from "../../host/kernel/interface.ts"
 import { attempt, type Native } from "../../host/kernel/native.ts"
 import { Announcer } from "./announcer.ts"
 import { Duplicates } from "./duplicates.ts"

@@ -45,7 +45,7 @@ export const missing = "nobody: too few replicas are in sync"
 const nobodyYet = "nobody: the agent is changing the standbys"
 
 /** The facts about a server that its lines depend on. */
-export interface Surroundings {
+export interface ServerFacts {
   /** PostgreSQL's major version. */
   readonly version: number
   /** The key `settings` of cluster.toml. */
@@ -77,7 +77,7 @@ const names = [
 const quickRetry = ["wal_retrieve_retry_interval", "100ms"] as const
 
 /** Returns the file with the agent's settings replaced. All other lines are kept. */
-export function withAgentSettings(text: string, settings: AgentSettings, around: Surroundings): string {
+export function withAgentSettings(text: string, settings: AgentSettings, around: ServerFacts): string {
   const { phase, waitsFor, source, complete } = settings
   const before = readAgentSettings(text)
   const hasSteppedDown = before.complete !== undefined && complete === undefined
@@ -106,7 +106,7 @@ export function withAgentSettings(text: string, settings: AgentSettings, around:
 }
 
 /** The file of a server that leaves the cluster. The key `settings` has the last word, as before. */
-export function withoutAgentSettings(text: string, configured: Surroundings["configured"]): string {
+export function withoutAgentSettings(text: string, configured: ServerFacts["configured"]): string {
   const kept = Object.entries(configured).filter(([name]) => isSetInFile(name))
   return [
     ...operatorsLines(text),
@@ -116,7 +116,7 @@ export function withoutAgentSettings(text: string, configured: Surroundings["con
 }
 
 /** Settings that operators may have set too. The agent's line comes last and wins, and theirs is kept. */
-function overridesOf(settings: AgentSettings, around: Surroundings): Readonly<Record<string, string>> {
+function overridesOf(settings: AgentSettings, around: ServerFacts): Readonly<Record<string, string>> {
   const overrides: Record<string, string> = {}
   for (const [name, value] of Object.entries(around.configured))
     if (isSetInFile(name)) overrides[name.toLowerCase()] = inOneLine(name, value)
@@ -141,7 +141,7 @@ export function inOneLine(name: string, value: string): string {
 }
 
 /** Whether the overrides are as `withAgentSettings` would write them now. ALTER SYSTEM replaces them. */
-export function hasOverrides(text: string, around: Surroundings): boolean {
+export function hasOverrides(text: string, around: ServerFacts): boolean {
   const values = valuesOf(text)
   const overrides = overridesOf(readAgentSettings(text), around)
   return overridable.every((name) => {

@@ -20,7 +20,7 @@ import {
   hasOverrides,
   isManaged,
   isSetInFile,
-  type Surroundings,
+  type ServerFacts,
   withAgentSettings,
 } from "./agent-settings.ts"
 import { provideFile } from "./data/beside.ts"
@@ -329,7 +329,7 @@ export class Instance {
     if (isManaged(text) && !hasOverrides(text, this.#surroundings)) this.write({})
   }
 
-  get #surroundings(): Surroundings {
+  get #surroundings(): ServerFacts {
     return { version: this.version, configured: this.options.config.settings, slots: this.slots }
   }
 

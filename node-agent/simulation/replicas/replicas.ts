@@ -27,7 +27,7 @@ const rejoinTime = 400
 const handoverTime = 500
 const preparationTime = 100
 
-interface Surroundings {
+interface ReplicationNetwork {
   readonly hosts: ReadonlyMap<NodeId, Host>
   /** Whether the agents' network is cut on the replication path. */
   isCut(from: Host, to: Host): boolean
@@ -52,10 +52,10 @@ export class WorldReplicas {
   readonly #followed = new Map<Instance, Follow>()
   readonly #around: Environment
   readonly #hosts: ReadonlyMap<NodeId, Host>
-  readonly #world: Surroundings
+  readonly #world: ReplicationNetwork
   #isTicking = false
 
-  constructor(around: Environment, world: Surroundings) {
+  constructor(around: Environment, world: ReplicationNetwork) {
     this.#around = around
     this.#hosts = world.hosts
     this.#world = world

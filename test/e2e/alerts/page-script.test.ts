@@ -11,7 +11,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { securityHeaders, viewDocument } from "../../../worker/dashboard/document.ts"
 import type { Overview } from "../../../worker/dashboard/overview.ts"
 import type { IncidentRow } from "../../../worker/dashboard/pages/incidents.ts"
-import type { Answered, View } from "../../../worker/dashboard/view.ts"
+import type { ActionResult, View } from "../../../worker/dashboard/view.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
 import { accessibilityFaults, startBrowser } from "../../support/equipment/browser.ts"
 
@@ -22,7 +22,7 @@ let workplace: Workplace
 let browser: Browser
 let page: Page
 let view: View
-let answer: Answered | "signed-out"
+let answer: ActionResult | "signed-out"
 let isSignedIn: boolean
 let requests: string[]
 const streams = new Set<ServerResponse>()

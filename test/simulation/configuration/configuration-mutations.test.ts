@@ -106,12 +106,12 @@ test("[W14] the witness refuses claims of older configurations", async () => {
 
 const notStopped: readonly Patch[] = [
   {
-    file: "node-agent/core/configuration/change.ts",
+    file: "node-agent/core/configuration/preconditions.ts",
     find: 'return record?.wanted === "stopped" && isOver(node, name)',
     replace: "return record !== undefined",
   },
   {
-    file: "node-agent/core/configuration/change.ts",
+    file: "node-agent/core/configuration/preconditions.ts",
     find: "replacedServices(node.config, config, node.kinds).every((name) => !mayRunHere(name) || isOver(node, name))",
     replace: "true",
   },

@@ -12,7 +12,7 @@ import { reportedVerdictSchema } from "../../../protocol/witness/reported-verdic
 import type { Summary } from "../../../protocol/witness/summaries.ts"
 import type { Condition } from "../../../worker/alerts/evidence.ts"
 import { parseConfiguration } from "../../../worker/arbiter/configuration.ts"
-import { standingOf } from "../../../worker/cluster/watch/evidence.ts"
+import { conditionStateOf } from "../../../worker/cluster/watch/evidence.ts"
 import type { Watch } from "../../../worker/cluster/watch/sites.ts"
 import type { Plain } from "../../support/config-builder.ts"
 import { apply, changeableWorld, cluster } from "../../support/configurations.ts"
@@ -68,7 +68,7 @@ function standing(world: World, link: string, age = 60_000) {
   const [node, peer] = link.split(/[- ]/)
   const labels = { site: self.site, node, peer } as unknown as Condition["labels"]
   const condition = { kind: "link-down", subject: `link ${link}`, labels, beginnings: [wallTime(0)] }
-  return standingOf(condition, watch, parsed.value)
+  return conditionStateOf(condition, watch, parsed.value)
 }
 
 test("the incident of a removed link ends, also if another link takes its number", () => {

@@ -327,7 +327,7 @@ test("[LC8] a service does not come back with a shorter margin while a node is a
     expect.stringContaining("n2 is offline and may still run the old definition of service ledger"),
   ])
   const anyNode: Patch = {
-    file: "node-agent/core/configuration/change.ts",
+    file: "node-agent/core/configuration/preconditions.ts",
     find: "refusalOfOldOwners(node, next, destroyed) ??",
     replace: "",
   }

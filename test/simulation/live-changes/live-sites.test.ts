@@ -147,7 +147,7 @@ function cameBack(more: Plain, engine?: Worlds): readonly string[] {
 }
 
 const byAnyTerms: Patch = {
-  file: "node-agent/core/configuration/change.ts",
+  file: "node-agent/core/configuration/preconditions.ts",
   find: "change.needsAllSites || bringsBackOtherwise(node, next)",
   replace: "change.needsAllSites",
 }

@@ -206,7 +206,7 @@ test("with several sites, a service comes back with shorter timeouts when no sit
   for (const longest of [2, 40])
     expect(shortenedAlone(worlds, longest)).toEqual([expect.stringContaining("no majority of site")])
   const byAnyTerms: Patch = {
-    file: "node-agent/core/configuration/change.ts",
+    file: "node-agent/core/configuration/preconditions.ts",
     find: "change.needsAllSites || bringsBackOtherwise(node, next)",
     replace: "change.needsAllSites",
   }

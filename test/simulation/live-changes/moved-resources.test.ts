@@ -109,7 +109,7 @@ describe("[LC27] an address that was removed while its site is cut off", () => {
   test("has two owners without the rule", async () => {
     const find = "refusalOfTransfer({ node, now }, next, destroyed) ??"
     const world = removed(
-      await without({ file: "node-agent/core/configuration/change.ts", find, replace: "" }),
+      await without({ file: "node-agent/core/configuration/preconditions.ts", find, replace: "" }),
     )
     changed(world, file(3, mail(address(1))))
     expect(world.violations.join()).toContain("10.9.0.1 is held by mail")

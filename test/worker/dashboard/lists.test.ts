@@ -2,7 +2,7 @@
 import { runDurableObjectAlarm } from "cloudflare:test"
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
 import { wallTime } from "../../../protocol/units.ts"
-import type { Answered, View } from "../../../worker/dashboard/view.ts"
+import type { ActionResult, View } from "../../../worker/dashboard/view.ts"
 import { operatorCredential, TestCluster } from "../witness-client.ts"
 import { browse, origin, signIn } from "./browser.ts"
 
@@ -32,7 +32,7 @@ async function visit(rules = immediate) {
         .replaceAll(/(<[^>]*>| )+/g, " ")
         .replaceAll("&quot;", '"'),
     view: async (name: string): Promise<View> => (await get(`data?page=${name}`)).json(),
-    async act(path: string, fields: object = {}, method = "POST"): Promise<Answered> {
+    async act(path: string, fields: object = {}, method = "POST"): Promise<ActionResult> {
       const init = { method, body: JSON.stringify(fields), headers: { origin } }
       return (await browse(`/dashboard/${cluster.name}/${path}`, cookie, init)).json()
     },

@@ -10,7 +10,7 @@ import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import type { PlacedEvent } from "../incidents.ts"
 import { newEvent } from "../new-event.ts"
-import { conditionOf, freshLimit } from "../rate-limit.ts"
+import { freshLimit, receiverHealthOf } from "../rate-limit.ts"
 import type { Receiver } from "../receivers/receiver.ts"
 import { type Changed, isFormer, limitOf, type Outbox, withChanges, withLimit } from "./state.ts"
 
@@ -20,7 +20,7 @@ export const undeliveredMs = 180_000
 /** Why a receiver is failing; `undefined` if it works. */
 export function failureOf(outbox: Outbox, receiver: string, now: WallTime): string | undefined {
   const limit = limitOf(outbox, receiver)
-  const condition = conditionOf(limit, now)
+  const condition = receiverHealthOf(limit, now)
   if (condition.kind !== "well") return condition.reason
   const waiting = undelivered(outbox).get(receiver)
   if (waiting !== undefined && now - waiting.since >= undeliveredMs)

@@ -7,7 +7,7 @@
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { type Evidence, isOutdatedBy, noEvidence } from "../evidence.ts"
-import type { Circumstances } from "../groups.ts"
+import type { RoutingContext } from "../groups.ts"
 import type { PlacedEvent } from "../incidents.ts"
 import type { Notification } from "../notification.ts"
 import { type AlertState, advance, nextAdvance, noAlerts } from "../router.ts"
@@ -21,7 +21,7 @@ export const notificationsMax = 20_000
 
 export function rehearse(
   events: readonly RecordedEvent[],
-  circumstances: Circumstances,
+  circumstances: RoutingContext,
   until: WallTime,
 ): readonly Notification[] {
   const sent: Notification[] = []

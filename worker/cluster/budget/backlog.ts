@@ -29,7 +29,7 @@ export interface Triage {
   readonly backlog: Backlog | undefined
 }
 
-interface Situation {
+interface BacklogInput {
   readonly shedding: BudgetShedding | undefined
   readonly incidents: readonly Incident[]
   readonly now: WallTime
@@ -43,7 +43,7 @@ const incidentsOnReserveMax = 100
 export function triage(
   backlog: Backlog | undefined,
   arrived: readonly PlacedEvent[],
-  situation: Situation,
+  situation: BacklogInput,
 ): Triage {
   const { shedding, now } = situation
   const waiting = backlog?.events ?? []
@@ -70,7 +70,7 @@ export function afterFailure(
 }
 
 /** Whether the event opens or ends an incident that is not flapping, or would page again. */
-function isUrgent(event: PlacedEvent, { shedding, incidents, now }: Situation): boolean {
+function isUrgent(event: PlacedEvent, { shedding, incidents, now }: BacklogInput): boolean {
   const entry = entryOfKind(event.kind, event.severity)
   const isEnd = entry.effect === "ends"
   return (isEnd ? entry.ends : [event.kind]).some((kind) => {

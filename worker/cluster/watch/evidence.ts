@@ -13,7 +13,7 @@ import { linkNumberIn } from "../../../protocol/events/recorded.ts"
 import type { NodeId, SiteId, WallTime } from "../../../protocol/units.ts"
 import type { ReportedVerdict } from "../../../protocol/witness/reported-verdict.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
-import type { Condition, Standing } from "../../alerts/evidence.ts"
+import type { Condition, ConditionState } from "../../alerts/evidence.ts"
 import { nameOfNode } from "../../alerts/places.ts"
 import type { WitnessConfiguration } from "../../arbiter/configuration.ts"
 import type { Watch } from "./sites.ts"
@@ -58,11 +58,11 @@ export function siteReport({ node, state, verdict }: Summary, now: WallTime): Si
   }
 }
 
-export function standingOf(
+export function conditionStateOf(
   condition: Condition,
   watch: Watch,
   configuration: WitnessConfiguration,
-): Standing {
+): ConditionState {
   const { kind, subject, labels, reported, beginnings } = condition
   const reports = watch.reports ?? {}
   const later = Object.values(reports).filter(({ at }) => at >= (beginnings.at(-1) ?? 0))
@@ -104,7 +104,7 @@ export function standingOf(
     }
     case "link-down":
     case "link-suspect": {
-      const standing = linkStanding(condition, reports[labels.site], configuration)
+      const standing = linkConditionState(condition, reports[labels.site], configuration)
       if (standing !== undefined) return standing
       break
     }
@@ -126,11 +126,11 @@ export function standingOf(
 const linkKnownAfterMs = 10_000
 
 /** A link incident names a number, which a live change may remove or give to another link. */
-function linkStanding(
+function linkConditionState(
   { kind, subject, labels, beginnings }: Condition,
   report: SiteReport | undefined,
   configuration: WitnessConfiguration,
-): Standing | undefined {
+): ConditionState | undefined {
   const links = report?.verdict?.links
   if (report === undefined || links === undefined) return undefined
   if (report.at < (beginnings.at(-1) ?? 0) + linkKnownAfterMs) return undefined

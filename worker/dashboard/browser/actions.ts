@@ -1,6 +1,6 @@
 /** Sends the requests of buttons and forms, after a question if they have one, and closes menus. */
 import { basisHeader, basisOf, situationChanged } from "../basis.ts"
-import type { Answered } from "../view.ts"
+import type { ActionResult } from "../view.ts"
 import { dismissResults, Result } from "./results.ts"
 
 /** In ms. The same request is not sent again within this time, even if it has been answered. */
@@ -114,7 +114,7 @@ async function send(
   { method, path, body }: WantedRequest,
   fields: Fields,
   basis: string | undefined,
-): Promise<Answered> {
+): Promise<ActionResult> {
   try {
     const response = await fetch(path, {
       method,
@@ -130,7 +130,7 @@ async function send(
       location.reload()
       return { isDone: false, message: "Your session has ended. Sign in again." }
     }
-    const answer: Answered = await response.json()
+    const answer: ActionResult = await response.json()
     if (response.status < 500 && typeof answer.message === "string") return answer
   } catch {
     // The request may have arrived, so this is no refusal.

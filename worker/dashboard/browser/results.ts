@@ -4,7 +4,7 @@
  */
 import { type Child, h } from "../element.ts"
 import { icon } from "../icons.ts"
-import type { Answered } from "../view.ts"
+import type { ActionResult } from "../view.ts"
 import { drawInto } from "./draw.ts"
 
 /** In ms. */
@@ -39,7 +39,7 @@ export class Result {
     this.#draw("plain", icon("clock"), h("p", null, "Working\u2026"))
   }
 
-  show({ message, isDone, isUncertain, warnings = [] }: Answered): void {
+  show({ message, isDone, isUncertain, warnings = [] }: ActionResult): void {
     finished.add(this)
     if (isDone && warnings.length === 0) {
       this.#draw("good", icon("ok"), h("p", null, sentence(message || "Done")))

@@ -32,8 +32,8 @@ function resultOf(
     if (violations.length > 0) return { error: `A safety rule was violated: ${violations[0]}` }
     return {
       isFinal: tries === undefined || down.length === 0,
-      fates: services.map((each) => fateOf(config, each)),
-      drawn: worstTry.services.map((each) => fateOf(config, each)),
+      fates: services.map((each) => simulatedServiceOf(config, each)),
+      drawn: worstTry.services.map((each) => simulatedServiceOf(config, each)),
       survivors: worstTry.survivors,
     }
   } catch (cause) {
@@ -42,7 +42,7 @@ function resultOf(
   }
 }
 
-function fateOf(config: ClusterConfig, outcome: ServiceOutcome): SimulatedService {
+function simulatedServiceOf(config: ClusterConfig, outcome: ServiceOutcome): SimulatedService {
   const { service, before, after, longest, stoppedAfter, why } = outcome
   const [from, to] = [before, after].map(([id]) => (id === undefined ? undefined : nodeName(config, id)))
   const time = duration(stoppedAfter ?? longest)

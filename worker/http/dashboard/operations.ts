@@ -5,7 +5,7 @@ import { messageOf } from "../../alerts/rules/schema-messages.ts"
 import type { ObjectAnswer } from "../../cluster/cluster.ts"
 import { readClock } from "../../common/clock.ts"
 import { errorAnswer } from "../../common/errors.ts"
-import type { Answered } from "../../dashboard/view.ts"
+import type { ActionResult } from "../../dashboard/view.ts"
 import { durationText } from "../../dashboard/words.ts"
 import type { ApiCommand } from "../api.ts"
 
@@ -78,7 +78,7 @@ function matchersIn(text: string): readonly string[] {
 }
 
 /** The cluster's answer to a command of `commandFor`, in words for the user. */
-export function outcomeOf({ command }: ApiCommand, answer: ObjectAnswer): Answered {
+export function outcomeOf({ command }: ApiCommand, answer: ObjectAnswer): ActionResult {
   if (answer.kind === "refused") {
     const { message, status } = errorAnswer(answer.reason)
     const isDetailAnId = status === 404 || answer.reason === "delivery-pending"

@@ -39,12 +39,12 @@ const staleAfter = 60_000
 const shownMax = 100
 
 /** A request for a page that polls `path`. */
-export function polled(path: string, { query, frame }: Asked): PageRequest {
+export function polled(path: string, { query, frame }: PageQuery): PageRequest {
   // Hono's query has no prototype, and only plain objects can be sent to a Durable Object.
   return { query: { ...query }, frame, staleAfter, live: { kind: "poll", path, every: pollEvery, idleEvery } }
 }
 
-export type Asked = Pick<PageRequest, "query" | "frame">
+export type PageQuery = Pick<PageRequest, "query" | "frame">
 
 export interface Viewer {
   readonly environment: Environment<ClusterWitness>
@@ -55,7 +55,11 @@ export interface Viewer {
 }
 
 /** The response's body. `undefined` if there is no such cluster or incident, or if the session has ended. */
-export async function pageBody(viewer: Viewer, name: PageName, asked: Asked): Promise<string | undefined> {
+export async function pageBody(
+  viewer: Viewer,
+  name: PageName,
+  asked: PageQuery,
+): Promise<string | undefined> {
   const { environment, cluster, session } = viewer
   const request = polled(`data?${new URLSearchParams({ ...asked.query, page: name })}`, asked)
   if (name === "timeline")
@@ -67,7 +71,7 @@ export async function pageBody(viewer: Viewer, name: PageName, asked: Asked): Pr
 async function contentOf(
   viewer: Viewer,
   name: Exclude<PageName, "timeline">,
-  query: Asked["query"],
+  query: PageQuery["query"],
 ): Promise<Content | undefined> {
   const now = readClock()
   const visit: Visit = { ...viewer }

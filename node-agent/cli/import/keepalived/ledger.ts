@@ -1,11 +1,11 @@
 /** Gives every statement of the input at least one entry. Entries quote only keywords and names. */
-import type { LedgerEntry, Remark, Verdict } from "../draft.ts"
+import type { ImportStatus, LedgerEntry, Remark } from "../draft.ts"
 import { isKeyword, needless, remarkOn } from "./remarks.ts"
 import type { Statement } from "./syntax.ts"
 
 export interface Note {
   readonly statement: Statement
-  readonly verdict: Verdict
+  readonly verdict: ImportStatus
   readonly reason: string
 }
 
@@ -15,7 +15,7 @@ export class Notes {
   readonly questions: string[] = []
 
   /** Does nothing for a setting that the file does not have. */
-  add(statement: Statement | undefined, verdict: Verdict, reason: string): void {
+  add(statement: Statement | undefined, verdict: ImportStatus, reason: string): void {
     if (statement !== undefined) this.all.push({ statement, verdict, reason })
   }
 

@@ -9,12 +9,12 @@ import {
   type DraftNode,
   type Explanation,
   type GivenLinks,
+  type ImportStatus,
   inputFailure,
   type LedgerEntry,
   Names,
   notNeeded,
   remarkOf,
-  type Verdict,
   withoutReview,
 } from "../draft.ts"
 import type { Cib } from "./cib.ts"
@@ -39,7 +39,7 @@ interface Line {
   readonly path: string
   readonly key: string
   readonly value: string
-  outcome?: readonly [Verdict, Explanation]
+  outcome?: readonly [ImportStatus, Explanation]
 }
 
 /** The settings of one `node` section. */
@@ -77,7 +77,7 @@ export function readMembership(file: string, text: string, cib: Cib, given: Give
   return { cluster, profile, nodes, tieBreaker: isOn ? tieBreaker : undefined, ledger }
 }
 
-function decide(line: Line | undefined, verdict: Verdict, reason: Explanation): void {
+function decide(line: Line | undefined, verdict: ImportStatus, reason: Explanation): void {
   if (line !== undefined) line.outcome = [verdict, reason]
 }
 
@@ -200,7 +200,7 @@ function hostsOf(rings: readonly Line[], given: readonly string[]): readonly str
   return rings.map((ring) => given[names.indexOf(ring)] ?? bracketed(ring.value))
 }
 
-const generalOutcomes: readonly (readonly [RegExp, Verdict, Explanation])[] = [
+const generalOutcomes: readonly (readonly [RegExp, ImportStatus, Explanation])[] = [
   [/^quorum\.(two_node|device\.(?!heuristics))/, "changed", "a witness decides between two halves"],
   [/^quorum\.device\.heuristics\./, "lost", "quorum does not depend on programs; use a [[check]]"],
   [/^quorum\.(provider|expected_votes)$/, "lost", notNeeded("quorum follows from the nodes' votes")],
@@ -212,7 +212,7 @@ const generalOutcomes: readonly (readonly [RegExp, Verdict, Explanation])[] = [
   [/^(system|qb|uidgid|service|amf|aisexec|resources)?\./, "lost", notNeeded("concerns only Corosync")],
 ]
 
-function generalOutcome({ path, key, value }: Line): readonly [Verdict, Explanation] {
+function generalOutcome({ path, key, value }: Line): readonly [ImportStatus, Explanation] {
   if (path === "quorum" && value === "0") return ["lost", notNeeded("it is off")]
   if (path === "nozzle") return ["lost", "there is no network interface over the cluster's links"]
   const [, verdict = "lost", reason = "has no counterpart"] =

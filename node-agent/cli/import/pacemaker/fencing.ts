@@ -8,7 +8,7 @@ import { Names, notNeeded, type Table, withoutReview } from "../draft.ts"
 import type { Setting } from "./cib.ts"
 import type { Node } from "./corosync.ts"
 import { sbdQuestion } from "./options.ts"
-import type { Surroundings } from "./placement.ts"
+import type { SourceCluster } from "./placement.ts"
 import type { Primitive } from "./resources.ts"
 import { clamp, durationOf, looksSecret, matcherOf, roleOf, truthOf, wordsOf } from "./values.ts"
 import type { Element } from "./xml.ts"
@@ -34,7 +34,7 @@ const instead = 'services get proof = "watchdog" unless other devices cover thei
 
 /** `whyInvalid` returns the error of `config check` for a draft with these tables. */
 export function readFencing(
-  surroundings: Surroundings,
+  surroundings: SourceCluster,
   primitives: readonly Primitive[],
   whyInvalid: (fences: readonly Table[]) => string | undefined,
 ): Fencing {
@@ -93,11 +93,11 @@ function tableOf(
 }
 
 /** Pacemaker 3 renames the properties `stonith-*` to `fencing-*`. */
-function property({ properties }: Surroundings, name: string): Setting | undefined {
+function property({ properties }: SourceCluster, name: string): Setting | undefined {
   return properties.get(`fencing-${name}`) ?? properties.get(`stonith-${name}`)
 }
 
-function readDevice(surroundings: Surroundings, primitive: Primitive): Device | undefined {
+function readDevice(surroundings: SourceCluster, primitive: Primitive): Device | undefined {
   const { ledger } = surroundings.cib
   const { type, element, parameters, meta } = primitive
   const isOff = truthOf(property(surroundings, "enabled")?.value) === false
@@ -126,7 +126,7 @@ function readDevice(surroundings: Surroundings, primitive: Primitive): Device | 
 }
 
 /** A text is the reason for a refusal. */
-function plugsOf({ nodes }: Surroundings, { type, parameters }: Primitive): Device["plugs"] | string {
+function plugsOf({ nodes }: SourceCluster, { type, parameters }: Primitive): Device["plugs"] | string {
   const value = (name: string): string | undefined => parameters.get(name)?.value
   const entries = wordsOf(value("pcmk_host_map"), /[;\s]+/).map((entry) =>
     /^([^:=]+)[:=]([^:=\\]+)$/.exec(entry),
@@ -151,7 +151,7 @@ function plugsOf({ nodes }: Surroundings, { type, parameters }: Primitive): Devi
   )
 }
 
-function deviceKeys(surroundings: Surroundings, primitive: Primitive): Pick<Device, "keys" | "secrets"> {
+function deviceKeys(surroundings: SourceCluster, primitive: Primitive): Pick<Device, "keys" | "secrets"> {
   const { ledger } = surroundings.cib
   const { parameters } = primitive
   const kept: [string, string][] = []
@@ -197,7 +197,7 @@ function deviceKeys(surroundings: Surroundings, primitive: Primitive): Pick<Devi
 
 /** Without a topology, Pacemaker tries a node's devices one after the other, so each is a level. */
 function levelsOf(
-  { cib }: Surroundings,
+  { cib }: SourceCluster,
   node: Node,
   devices: ReadonlyMap<string, Device>,
 ): readonly (readonly Device[])[] {

@@ -4,11 +4,11 @@
  */
 import {
   type Explanation,
+  type ImportStatus,
   type LedgerEntry,
   notNeeded,
   type Remark,
   remarkOf,
-  type Verdict,
   verdicts,
   withoutReview,
 } from "../draft.ts"
@@ -79,7 +79,7 @@ export class Ledger {
   readonly #attributes = new Map<Element, Map<string, Note>>()
 
   /** An element that several resources share gets the worst verdict among those in the draft. */
-  note(element: Element, verdict: Verdict, reason: Explanation, owners: readonly Owner[] = []): void {
+  note(element: Element, verdict: ImportStatus, reason: Explanation, owners: readonly Owner[] = []): void {
     const notes = this.#notes.get(element) ?? []
     notes.push({ ...remarkOf(verdict, reason), owners })
     this.#notes.set(element, notes)
@@ -91,7 +91,7 @@ export class Ledger {
   }
 
   /** Gives an attribute its own entry, if the element has it. */
-  noteAttribute(element: Element, name: string, verdict: Verdict, reason: Explanation): void {
+  noteAttribute(element: Element, name: string, verdict: ImportStatus, reason: Explanation): void {
     const notes = this.#attributes.get(element) ?? new Map<string, Note>()
     this.#attributes.set(element, notes.set(name, remarkOf(verdict, reason)))
   }

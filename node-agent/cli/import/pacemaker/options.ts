@@ -1,5 +1,5 @@
 /** The parts of the CIB that concern the whole cluster: its properties, nodes, alerts and access rules. */
-import { type Explanation, notNeeded, type Verdict } from "../draft.ts"
+import { type Explanation, type ImportStatus, notNeeded } from "../draft.ts"
 import type { Cib, Settings } from "./cib.ts"
 import type { Node } from "./corosync.ts"
 import type { Owner } from "./ledger.ts"
@@ -8,7 +8,7 @@ import { childrenOf } from "./xml.ts"
 
 export const noUtilization = "placement does not consider capacity"
 
-const outcomes: readonly (readonly [RegExp, Verdict, Explanation])[] = [
+const outcomes: readonly (readonly [RegExp, ImportStatus, Explanation])[] = [
   [
     /^(dc-version|cluster-infrastructure|cluster-name|last-lrm-refresh|expected-quorum-votes)$/,
     "lost",

@@ -1,6 +1,13 @@
 /** The keys that say where and when a service runs, from locations and meta attributes. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
-import { type Explanation, notNeeded, remarkOf, type Table, type Verdict, withoutReview } from "../draft.ts"
+import {
+  type Explanation,
+  type ImportStatus,
+  notNeeded,
+  remarkOf,
+  type Table,
+  withoutReview,
+} from "../draft.ts"
 import type { Cib, Settings } from "./cib.ts"
 import type { Location } from "./constraints.ts"
 import type { Node } from "./corosync.ts"
@@ -8,7 +15,7 @@ import type { Primitive } from "./resources.ts"
 import { clamp, durationOf, infinity, roleOf, scoreOf, sumOfScores, truthOf } from "./values.ts"
 import { subtree } from "./xml.ts"
 
-export interface Surroundings {
+export interface SourceCluster {
   readonly cib: Cib
   readonly nodes: readonly Node[]
   readonly properties: Settings
@@ -23,7 +30,7 @@ export interface Placement {
 
 /** `locations` are those of the members. */
 export function placementOf(
-  surroundings: Surroundings,
+  surroundings: SourceCluster,
   members: readonly Primitive[],
   locations: readonly Location[],
 ): Placement {
@@ -85,7 +92,7 @@ function questionsOn({ element, scores, check }: Location, nodes: readonly strin
 
 /** The nodes that may run all members, the best first. As in Pacemaker, a negative score excludes a node. */
 function nodeScores(
-  { nodes, properties }: Surroundings,
+  { nodes, properties }: SourceCluster,
   members: readonly Primitive[],
   locations: readonly Location[],
 ): ReadonlyMap<string, number> {
@@ -119,7 +126,7 @@ class Meta {
   /** Notes the outcome for each member that has the attribute. */
   judge(
     name: string,
-    outcomeOf: (value: string, member: Primitive) => readonly [Verdict, Explanation],
+    outcomeOf: (value: string, member: Primitive) => readonly [ImportStatus, Explanation],
   ): void {
     for (const member of this.members) {
       const setting = member.meta.get(name)
@@ -162,7 +169,7 @@ function checkClones(meta: Meta, nodeCount: number): void {
 /** The members that Pacemaker would not start. */
 function idleMembers(meta: Meta, properties: Settings): readonly Primitive[] {
   const idle = new Set<Primitive>()
-  const judge = (isIdle: boolean, member: Primitive): readonly [Verdict, Explanation] => {
+  const judge = (isIdle: boolean, member: Primitive): readonly [ImportStatus, Explanation] => {
     if (isIdle) idle.add(member)
     return isIdle ? ["changed", 'mode = "manual"'] : ["kept", "the cluster starts it"]
   }

@@ -12,11 +12,11 @@ import type { Cib, Setting } from "./cib.ts"
 import type { Constraints, Location, Relation } from "./constraints.ts"
 import { connectedSets, inStartOrder } from "./grouping.ts"
 import { lossesOf } from "./losses.ts"
-import { placementOf, restartLimitOf, type Surroundings } from "./placement.ts"
+import { placementOf, restartLimitOf, type SourceCluster } from "./placement.ts"
 import type { Primitive } from "./resources.ts"
 import { checkKeys } from "./rules.ts"
 
-export interface Context extends Surroundings {
+export interface Context extends SourceCluster {
   readonly constraints: Constraints
   readonly defaultTimeout: Setting | undefined
   /** The nodes that a fence device can power off. */

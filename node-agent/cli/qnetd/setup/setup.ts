@@ -135,7 +135,7 @@ function enrolmentInUse(checked: readonly CheckedNode[], invitation: Invitation 
   return found
 }
 
-interface Situation {
+interface SetupInput {
   readonly path: string
   readonly corosync: CorosyncConfiguration
   readonly checked: readonly CheckedNode[]
@@ -144,7 +144,7 @@ interface Situation {
 }
 
 /** No node has a device, so no node gets a vote that a new registration could contradict. */
-async function registered({ path, corosync, checked, invitation, name }: Situation): Promise<Enrolment> {
+async function registered({ path, corosync, checked, invitation, name }: SetupInput): Promise<Enrolment> {
   const directory = defaultPaths.qnetd
   const earlier = checked
     .flatMap(({ enrolment }) => enrolment ?? [])

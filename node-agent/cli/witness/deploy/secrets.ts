@@ -54,7 +54,7 @@ function readKey(path: string): Key {
   return { text: JSON.stringify(privateKey.export({ format: "jwk" })), publicKey }
 }
 
-interface Situation {
+interface DeployContext {
   readonly values: DeployValues
   readonly given: Given
   readonly deployment: Deployment
@@ -74,7 +74,7 @@ export interface SecretsPlan {
 }
 
 /** Stores each generated secret on this computer before it returns. */
-export async function planSecrets(situation: Situation): Promise<SecretsPlan> {
+export async function planSecrets(situation: DeployContext): Promise<SecretsPlan> {
   const { values, given, deployment, worker } = situation
   const keys = bindingOf(worker, "WITNESS_KEY") ? await keptKeys(situation) : firstKeys(situation)
   const set = { ...keys.set }
@@ -95,7 +95,7 @@ export async function planSecrets(situation: Situation): Promise<SecretsPlan> {
 
 type KeysPlan = Omit<SecretsPlan, "credential">
 
-function firstKeys({ given: { key, nextKey }, deployment }: Situation): KeysPlan {
+function firstKeys({ given: { key, nextKey }, deployment }: DeployContext): KeysPlan {
   if (key !== undefined) deployment.keepKey(key.text)
   const current = key ?? readKey(deployment.ensureKey())
   return {
@@ -105,7 +105,7 @@ function firstKeys({ given: { key, nextKey }, deployment }: Situation): KeysPlan
   }
 }
 
-async function keptKeys(situation: Situation): Promise<KeysPlan> {
+async function keptKeys(situation: DeployContext): Promise<KeysPlan> {
   const { values, given, deployment, worker, url } = situation
   const { key, nextKey } = given
   const listed = await fetchWitnessKeys(url)
@@ -139,7 +139,7 @@ async function keptKeys(situation: Situation): Promise<KeysPlan> {
   return { set: key.publicKey === next ? { WITNESS_KEY: key.text } : {}, removesNextKey, expected }
 }
 
-async function requireUnused({ url, given, credential: known }: Situation): Promise<void> {
+async function requireUnused({ url, given, credential: known }: DeployContext): Promise<void> {
   const credential = given.credential ?? known
   const unknown = "cannot check whether clusters still need the old key"
   if (credential === undefined) throw refused(`${unknown}; use --credential-file, or --force`)

@@ -17,13 +17,17 @@ export interface Target {
   readonly worker: Worker | undefined
 }
 
-interface Known {
+interface SavedDeployments {
   readonly deployments: readonly Deployment[]
   /** Of the witness that this computer has saved. */
   readonly savedUrl: string | undefined
 }
 
-export async function findTarget(api: Cloudflare, values: DeployValues, known: Known): Promise<Target> {
+export async function findTarget(
+  api: Cloudflare,
+  values: DeployValues,
+  known: SavedDeployments,
+): Promise<Target> {
   const accounts = known.deployments.map((each) => each.account)
   const account = values.account ?? (process.env.CLOUDFLARE_ACCOUNT_ID || (await findAccount(api, accounts)))
   if (!/^[0-9a-f]{32}$/.test(account))
@@ -60,7 +64,7 @@ async function requireFirst(
   api: Cloudflare,
   account: string,
   values: DeployValues,
-  known: Known,
+  known: SavedDeployments,
 ): Promise<void> {
   const advice = "to create another witness, use --new"
   const [other] =

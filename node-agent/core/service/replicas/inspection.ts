@@ -70,14 +70,18 @@ function markUpTo(node: ServiceState, service: ServiceConfig, epoch: string): Hi
   return mark && compareActivations(mark.epoch, epoch) <= 0 ? mark : undefined
 }
 
-export type Verdict =
+export type InspectionResult =
   | { readonly kind: "pending" }
   /** The primary lacks acknowledged writes up to this mark, and this replica has some of them. */
   | { readonly kind: "held"; readonly mark: HighWaterMark }
   | { readonly kind: "replaceable"; readonly keep: Keep }
 
 /** What may become of the replica's data if it cannot follow the primary. */
-export function verdictOn(node: ServiceState, service: ServiceConfig, inspection: Inspection): Verdict {
+export function verdictOn(
+  node: ServiceState,
+  service: ServiceConfig,
+  inspection: Inspection,
+): InspectionResult {
   const { epoch, position } = inspection
   const set = newestSet(node, service)
   const known = [ownMark(node, service), inspection.mark].filter((each) => each !== undefined)

@@ -4,7 +4,7 @@ import { defaults, wanPatience } from "../../../../protocol/configuration/profil
 import { elapsed, type Instant, type NodeId } from "../../../../protocol/units.ts"
 import { isHeard, isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import type { ServiceState } from "../state.ts"
-import { standingOf } from "./sets.ts"
+import { promotabilityOf } from "./sets.ts"
 import type { Lag, Waits } from "./state.ts"
 
 /** Time in ms that writes wait for a replica whose node has left the membership. */
@@ -48,7 +48,7 @@ export function lagAfter(
 
   const firstOffset = before?.firstOffset ?? offset
   const isOpen = node.activations.get(service.name)?.phase === "running"
-  const isUnusable = isOpen && standingOf(node, service, id, waits.epoch) === "unusable"
+  const isUnusable = isOpen && promotabilityOf(node, service, id, waits.epoch) === "unusable"
   const isConfirming = isInTime && !isUnusable && (isAwaited || highest >= firstOffset)
   const hasFailed = isAwaited && before?.isConfirming === true && !isConfirming
   const failures = [...(before?.failures ?? []), ...(hasFailed ? [now] : [])]

@@ -1,7 +1,13 @@
 /** The state of this node's own instance of a service with replicas (SPEC RS). */
 import type { Instant, NodeId, ServiceName, WallTime } from "../../../../protocol/units.ts"
 import type { ReplicaReport } from "../../replicated/messages.ts"
-import type { HighWaterMark, InstanceDetails, InstanceNote, Position, Standing } from "../../step/replica.ts"
+import type {
+  HighWaterMark,
+  InstanceDetails,
+  InstanceNote,
+  Position,
+  Promotability,
+} from "../../step/replica.ts"
 import { withEntry } from "../../step/step.ts"
 
 export interface Instance {
@@ -28,7 +34,7 @@ export interface Instance {
   /** As primary: how each replica keeps up. */
   readonly lags: ReadonlyMap<NodeId, Lag>
   /** As replica: the result of its latest attempt to follow. */
-  readonly standing: Standing | undefined
+  readonly standing: Promotability | undefined
   /** As primary: the replicas that confirm its writes in time. Undefined until its first report. */
   readonly confirming: readonly NodeId[] | undefined
   /** As primary: those of them that have not connected yet. Undefined if there are none. */

@@ -2,6 +2,7 @@
 import type { NodeConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import { ticketObstacles } from "../../../preview/ticket-move.ts"
+import { overviewToReport } from "../../../verdict/overview/reported.ts"
 import { wallNow } from "../../kernel/clock.ts"
 import type { ActiveConfiguration, Configured } from "../active-configuration.ts"
 import type { Answerer } from "../history/answers.ts"

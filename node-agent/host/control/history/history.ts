@@ -19,7 +19,7 @@ import { changesBetween, type Transition } from "../transitions.ts"
 import { LastRuns, type SiteRun, siteRunsBetween } from "./last-runs.ts"
 import { type Observation, type Observed, Observer, observation } from "./observations.ts"
 import { lineOfChange, linesOfEvents, RecentLog } from "./recent-log.ts"
-import type { Seen } from "./start-watch.ts"
+import type { StatusWithLog } from "./start-watch.ts"
 
 export type HistoryEntry = {
   readonly at_ms: WallTime
@@ -136,7 +136,7 @@ export class History {
 
   async #note(
     before: NodeStatus | undefined,
-    { status, at, fresh }: Pick<Seen, "status" | "at" | "fresh">,
+    { status, at, fresh }: Pick<StatusWithLog, "status" | "at" | "fresh">,
     observed: readonly Observed[],
   ): Promise<void> {
     const now = wallTime(at)

@@ -8,7 +8,7 @@ import type { NodeStatus } from "../../../core/status.ts"
 import { whereaboutsIn } from "../../../verdict/whereabouts.ts"
 import type { LogLine } from "../messages.ts"
 import type { Transition } from "../transitions.ts"
-import { lastHeard, type Seen, StartWatch } from "./start-watch.ts"
+import { lastHeard, StartWatch, type StatusWithLog } from "./start-watch.ts"
 
 /**
  *   whereabouts  of a service, as the verdict has them; `more.SITE` for `elsewhere`
@@ -41,7 +41,7 @@ export class Observer {
   /** When the ring of these members broke. */
   #gather: LogLine | undefined
 
-  see(seen: Seen): readonly Observed[] {
+  see(seen: StatusWithLog): readonly Observed[] {
     const { status, fresh } = seen
     const self = status.node.name
     const stops = fresh
@@ -58,7 +58,7 @@ export class Observer {
   }
 
   /** Each member notes it, because only the neighbours of a node hear it with every token. */
-  #silences(seen: Seen): readonly Observed[] {
+  #silences(seen: StatusWithLog): readonly Observed[] {
     const members = seen.status.ring?.members
     this.#gather ??= seen.fresh.find(({ event }) => event === "gather")
     if (members === undefined) return []

@@ -20,7 +20,7 @@ interface Origin {
   readonly lost?: { readonly heardAt: number | undefined } | undefined
 }
 
-export interface Seen {
+export interface StatusWithLog {
   readonly status: NodeStatus
   readonly config: ClusterConfig
   /** When the status was taken. */
@@ -39,7 +39,7 @@ export class StartWatch {
   #origins = new Map<string, Origin>()
 
   /** Returns the starts that succeeded since the previous status. */
-  see(seen: Seen): readonly Start[] {
+  see(seen: StatusWithLog): readonly Start[] {
     const { status, at, fresh } = seen
     for (const [service, origin] of this.#origins) this.#origins.set(service, withLoss(origin, seen))
     const starts = fresh
@@ -73,7 +73,7 @@ function originOf(
   return { kind: "node", name: owner, promised, seenAt }
 }
 
-function withLoss(origin: Origin, seen: Seen): Origin {
+function withLoss(origin: Origin, seen: StatusWithLog): Origin {
   const { status, at, all } = seen
   const { kind, name, seenAt } = origin
   if (origin.lost !== undefined || name === status.node.name) return origin
@@ -92,13 +92,13 @@ function withLoss(origin: Origin, seen: Seen): Origin {
 export function lastHeard(
   node: string,
   gather: LogLine | undefined,
-  { status, at }: Seen,
+  { status, at }: StatusWithLog,
 ): number | undefined {
   const ago = status.peers.find(({ name }) => name === node)?.heard_ms
   return ago === undefined || gather === undefined || at - ago > gather.at ? undefined : at - ago
 }
 
-function startOf(line: LogLine, origin: Origin | undefined, { all, config }: Seen): Start {
+function startOf(line: LogLine, origin: Origin | undefined, { all, config }: StatusWithLog): Start {
   const service = String(line.fields.service)
   const before = all.slice(0, all.indexOf(line))
   const begun = before.findLast(

@@ -5,9 +5,9 @@
 import { expectedVotes, majority, votesOf } from "../../../../protocol/configuration/votes.ts"
 import type { Metric, Sample } from "../../../../protocol/exposition.ts"
 import { siteId } from "../../../../protocol/units.ts"
-import type { Known } from "./node-metrics.ts"
+import type { MetricSources } from "./node-metrics.ts"
 
-export function corosyncMetrics({ status, config }: Omit<Known, "counters">): readonly Metric[] {
+export function corosyncMetrics({ status, config }: Omit<MetricSources, "counters">): readonly Metric[] {
   const { node, peers, ring, rights, services } = status
   const site = siteId(node.site)
   const members = config.nodes.filter(({ name }) => ring?.members.includes(name) ?? false)

@@ -5,7 +5,7 @@ import type { NodeStatus } from "../../../core/status.ts"
 import type { HostStatus } from "../messages.ts"
 import { type Counters, type RoundTrips, roundTripBounds } from "./counters.ts"
 
-export interface Known {
+export interface MetricSources {
   readonly status: NodeStatus
   readonly host: HostStatus
   readonly config: ClusterConfig
@@ -14,7 +14,7 @@ export interface Known {
   readonly faults: ReadonlySet<string>
 }
 
-export function nodeMetrics({ status, host, config, counters, faults }: Known): readonly Metric[] {
+export function nodeMetrics({ status, host, config, counters, faults }: MetricSources): readonly Metric[] {
   const { node, ring, rights, peers, services, witness } = status
   const health = node.health
   const replicas = services.flatMap(({ name: service, replicas: all = [] }) =>

@@ -36,7 +36,7 @@ export const pointerTimes = {
 export type PointerTimes = typeof pointerTimes
 
 /** `pending`: not known yet. */
-export type Standing = "pending" | "good" | { readonly reason: string }
+export type PointerHealth = "pending" | "good" | { readonly reason: string }
 
 export interface KeeperOptions {
   readonly config: ResourceConfig
@@ -63,7 +63,7 @@ interface Duty {
 export class PointerKeeper {
   readonly #options: KeeperOptions
   #duty: Duty | undefined
-  #probe = { due: 0, failures: 0, standing: "pending" as Standing }
+  #probe = { due: 0, failures: 0, standing: "pending" as PointerHealth }
   #missing: string | undefined
   /** No verb begins before this instant. */
   #pause = { until: 0, reason: "" }
@@ -83,7 +83,7 @@ export class PointerKeeper {
   }
 
   /** Whether this node is known to be in the state, and why. */
-  standing(state: PointerState): Standing {
+  standing(state: PointerState): PointerHealth {
     if (state === "unable")
       return this.#missing === undefined ? this.#probe.standing : { reason: this.#missing }
     const { standing = "pending", reason = "" } = this.#duty ?? {}

@@ -19,7 +19,7 @@ import {
   segmentOf,
   timelineOf,
 } from "./files.ts"
-import { Refusals, type Verdict } from "./refusals.ts"
+import { type ArchiveDecision, Refusals } from "./refusals.ts"
 import type { Retention } from "./retention.ts"
 
 const stateQuery = `SELECT current_setting('archive_mode'),
@@ -157,7 +157,7 @@ export class PrimaryArchive implements Duty {
     }
   }
 
-  #note(trouble: Verdict["trouble"], { gap }: Mark, pending: readonly string[]): Note | undefined {
+  #note(trouble: ArchiveDecision["trouble"], { gap }: Mark, pending: readonly string[]): Note | undefined {
     const fix = `see ${this.#post.instance.installation.log}`
     if (trouble === "failing") return { effect: "fault", text: "archiving fails, and WAL piles up", fix }
     if (trouble === "stalled")

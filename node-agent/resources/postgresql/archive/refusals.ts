@@ -17,7 +17,7 @@ export interface Sample {
   readonly isInherited: (file: string) => boolean
 }
 
-export interface Verdict {
+export interface ArchiveDecision {
   /** The new status of some files. `undefined` sets a file aside. */
   readonly changes: ReadonlyMap<string, "ready" | "done" | undefined>
   readonly trouble: "failing" | "stalled" | undefined
@@ -49,7 +49,7 @@ export class Refusals {
     return this.#aside.has(file) || this.#refusals.has(file)
   }
 
-  judge(sample: Sample): Verdict {
+  judge(sample: Sample): ArchiveDecision {
     const { now, archived, failed, lastFailed, ready } = sample
     const changes = new Map<string, "ready" | "done" | undefined>()
     // The archiver takes the oldest file first, so retries of many files would keep it from all later ones.

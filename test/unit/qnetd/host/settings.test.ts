@@ -18,7 +18,7 @@ import {
 } from "../../../../node-agent/qnetd/host/effective-settings.ts"
 import type { Enrolment } from "../../../../node-agent/qnetd/host/enrolment.ts"
 import { QuorumServer } from "../../../../node-agent/qnetd/host/server.ts"
-import { type Partition, standingOf } from "../../../../node-agent/qnetd/vote/partition.ts"
+import { type Partition, roleOf } from "../../../../node-agent/qnetd/vote/partition.ts"
 import { waitFor } from "../../../support/cluster/waiting.ts"
 import { temporaryDirectory } from "../../host/fixtures.ts"
 
@@ -94,9 +94,7 @@ it.each([
       deviceWaitsForAll: false,
     }
     const settings = { ...effectiveSettings(sources, "w"), configured: [1, 2, 3] }
-    const standings = [[1], [1, 2]].map((members) =>
-      standingOf({ ...settings, members } as unknown as Partition),
-    )
+    const standings = [[1], [1, 2]].map((members) => roleOf({ ...settings, members } as unknown as Partition))
     expect(standings).toEqual(wanted)
   },
 )

@@ -1,6 +1,6 @@
 /** SPEC QD: what one node answers to corosync, and what it posts. */
 import { describe, expect, test } from "vitest"
-import { type Partition, standingOf } from "../../../../node-agent/qnetd/vote/partition.ts"
+import { type Partition, roleOf } from "../../../../node-agent/qnetd/vote/partition.ts"
 import {
   nextDeadline,
   startVote,
@@ -113,7 +113,7 @@ describe("[QD2] the witness decides only where the vote does", () => {
     { algorithm: "2nodelms", standings: ["rival", "majority"] },
   ] as const)("$algorithm, $standings", ({ algorithm, standings }) => {
     const found = standings.map((_, index) =>
-      standingOf({ ...partition(nodes(index + 1), standings.length), algorithm }),
+      roleOf({ ...partition(nodes(index + 1), standings.length), algorithm }),
     )
     expect(found).toEqual(standings)
   })

@@ -5,14 +5,14 @@ import {
   hasOverrides,
   nobody,
   readAgentSettings,
-  type Surroundings,
+  type ServerFacts,
   withAgentSettings,
 } from "../../../../node-agent/resources/postgresql/agent-settings.ts"
 import { slotOfStandby } from "../../../../node-agent/resources/postgresql/slots/names.ts"
 
 const open: AgentSettings = { phase: "open", waitsFor: ["a2 0.1", "a3 0.1"], source: "", complete: [] }
 const replica: AgentSettings = { ...open, phase: "replica" }
-const plain: Surroundings = { version: 17, configured: {}, slots: [] }
+const plain: ServerFacts = { version: 17, configured: {}, slots: [] }
 
 const linesOf = (text: string, name: string): readonly string[] =>
   text.split("\n").flatMap((line) => (line.startsWith(`${name} = `) ? [line.slice(name.length + 3)] : []))

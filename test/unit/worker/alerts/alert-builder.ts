@@ -2,7 +2,7 @@
 
 import { type WallTime, wallTime } from "../../../../protocol/units.ts"
 import type { ReportedEvent } from "../../../../protocol/witness/summaries.ts"
-import type { Circumstances } from "../../../../worker/alerts/groups.ts"
+import type { RoutingContext } from "../../../../worker/alerts/groups.ts"
 import type { Incident, Signal } from "../../../../worker/alerts/incidents.ts"
 import type { Notification } from "../../../../worker/alerts/notification.ts"
 import {
@@ -24,7 +24,7 @@ export function receiverToml(name: string): string {
 export function circumstances(
   toml = receiverToml("pager"),
   silences: readonly Silence[] = [],
-): Circumstances {
+): RoutingContext {
   const parsed = parseRules(toml, "public")
   if (parsed.kind === "error") throw new Error(JSON.stringify(parsed.error))
   return { cluster: "grid", rules: parsed.value.rules, silences, publicUrl: "https://witness.example/c/grid" }
@@ -62,11 +62,11 @@ export function signal(kind: string, subject: string, place: Place = {}): Signal
 /** A router in virtual time, which advances whenever something is due. */
 export class Router {
   state: AlertState = noAlerts
-  circumstances: Circumstances
+  circumstances: RoutingContext
   now: WallTime = wallTime(1_000_000)
   readonly sent: Notification[] = []
 
-  constructor(given: Circumstances = circumstances()) {
+  constructor(given: RoutingContext = circumstances()) {
     this.circumstances = given
   }
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest"
-import { noEvidence, type Standing } from "../../../../worker/alerts/evidence.ts"
+import { type ConditionState, noEvidence } from "../../../../worker/alerts/evidence.ts"
 import { circumstances, Router, receiverToml, signal } from "./alert-builder.ts"
 
 const at = (kind: string, subject: string) => signal(kind, subject, { site: "north", node: "a1" })
@@ -58,7 +58,7 @@ it("[A10] an inhibited one-off event is sent if it happens again after the end o
 })
 
 it("[A6] a silence that returns before it was resolved is counted", () => {
-  let standing: Standing = "lasts"
+  let standing: ConditionState = "lasts"
   const router = new Router({ ...circumstances(), evidence: { ...noEvidence, standing: () => standing } })
   for (let cut = 0; cut < 3; cut += 1) {
     standing = "lasts"

@@ -4,12 +4,12 @@ import { type WallTime, wallTime } from "../../../../protocol/units.ts"
 import type { Outcome } from "../../../../worker/alerts/notification.ts"
 import {
   brokenAfterMs,
-  conditionOf,
   failuresToOpen,
   freshLimit,
   mayAttempt,
   noteAttempt,
   type RateLimit,
+  receiverHealthOf,
   restoredLimit,
 } from "../../../../worker/alerts/rate-limit.ts"
 import { traitsOf } from "../../../../worker/alerts/receivers/receiver.ts"
@@ -88,7 +88,7 @@ describe("pause", () => {
       reason: "the service asked for a pause: status 429",
     })
     expect(mayAttempt(limit, traits, at(90_000)).kind).toBe("now")
-    expect(conditionOf(limit, at(brokenAfterMs))).toEqual({ kind: "well" })
+    expect(receiverHealthOf(limit, at(brokenAfterMs))).toEqual({ kind: "well" })
   })
 
   it("lasts half a minute if the service names no time", () => {
@@ -135,11 +135,13 @@ describe("circuit breaker", () => {
   it("closes after one success", () => {
     const limit = following([...failures(20), delivered])
     expect(mayAttempt(limit, traits, now).kind).toBe("now")
-    expect(conditionOf(limit, now)).toEqual({ kind: "well" })
+    expect(receiverHealthOf(limit, now)).toEqual({ kind: "well" })
   })
 
   it("a rejected message does not count as a failure of the receiver", () => {
-    expect(conditionOf(following([...failures(20), rejected]), at(brokenAfterMs))).toEqual({ kind: "well" })
+    expect(receiverHealthOf(following([...failures(20), rejected]), at(brokenAfterMs))).toEqual({
+      kind: "well",
+    })
   })
 })
 
@@ -148,20 +150,20 @@ describe("condition", () => {
 
   it("is failing at first, and broken after an hour", () => {
     const limit = following(many)
-    expect(conditionOf(limit, at(brokenAfterMs - 1))).toEqual({
+    expect(receiverHealthOf(limit, at(brokenAfterMs - 1))).toEqual({
       kind: "failing",
       since: now,
       reason: "status 404",
     })
-    expect(conditionOf(limit, at(brokenAfterMs))).toMatchObject({ kind: "broken", since: now })
+    expect(receiverHealthOf(limit, at(brokenAfterMs))).toMatchObject({ kind: "broken", since: now })
   })
 
   it("one 404 changes nothing; 410 means broken immediately; a success ends both", () => {
-    expect(conditionOf(following([refused]), at(brokenAfterMs))).toEqual({ kind: "well" })
+    expect(receiverHealthOf(following([refused]), at(brokenAfterMs))).toEqual({ kind: "well" })
     const gone = following([{ ...refused, reason: "status 410", gone: true }])
-    expect(conditionOf(gone, now)).toEqual({ kind: "broken", since: now, reason: "status 410" })
-    expect(conditionOf(following([transient], gone), now)).toMatchObject({ kind: "broken" })
-    expect(conditionOf(following([delivered], gone), now)).toEqual({ kind: "well" })
+    expect(receiverHealthOf(gone, now)).toEqual({ kind: "broken", since: now, reason: "status 410" })
+    expect(receiverHealthOf(following([transient], gone), now)).toMatchObject({ kind: "broken" })
+    expect(receiverHealthOf(following([delivered], gone), now)).toEqual({ kind: "well" })
   })
 
   it("a stored limit of version 0.1.0 is treated as reported if its receiver was failing", () => {

@@ -36,7 +36,7 @@ const baselineTimeout = 1_000
 /** How long a started resource is checked again although it is known not to be starting. */
 const downTimeout = millis(1_000)
 
-export interface Surroundings {
+export interface VerificationOptions {
   /** An earlier resource or another service may provide its files. */
   readonly isDependent: boolean
   /** The instance of a service with replicas keeps running while the service is stopped. */
@@ -49,7 +49,7 @@ export class VerifiedResource {
   readonly isProgram: boolean
   readonly #isMonitored: boolean
   readonly #context: DriverContext
-  readonly #surroundings: Surroundings
+  readonly #surroundings: VerificationOptions
   readonly #path: string
   readonly #targets: MonitorTargets
   readonly #proof: MonitorProof
@@ -61,7 +61,7 @@ export class VerifiedResource {
   /** A check has passed after the latest start. */
   #hasPassed = false
 
-  constructor(resource: Resource, context: DriverContext, surroundings: Surroundings) {
+  constructor(resource: Resource, context: DriverContext, surroundings: VerificationOptions) {
     const { config } = resource
     this.resource = resource
     this.isProgram = kindOf(config).needsFiles
