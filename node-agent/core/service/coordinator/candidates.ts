@@ -28,7 +28,7 @@ export interface Round {
   /** A member that is about to be fenced. */
   readonly condemned: NodeId | undefined
   readonly now: Instant
-  /** Only in a plan, where fencing is taken as done. */
+  /** Only in a plan, where fencing is taken as done and no failback is due. */
   readonly assumed?: Assumptions
 }
 

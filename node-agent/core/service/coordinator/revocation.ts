@@ -165,7 +165,7 @@ function reasonToRevoke(
   const { preferred } = record
   const better = preferred !== undefined && preferred !== owner && isFit(node, situation, preferred)
   if (better) return "move-ordered"
-  const failback = failbackOf(node, situation, owner)
+  const failback = situation.assumed ? undefined : failbackOf(node, situation, owner)
   return failback !== undefined && hasLasted(node, failback, now) ? "failback" : undefined
 }
 
