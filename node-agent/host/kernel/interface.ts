@@ -267,8 +267,12 @@ export function samePrefix(a: Uint8Array, b: Uint8Array, prefix: number): boolea
   })
 }
 
-export const broadcastAttribute = 4
+const broadcastAttribute = 4
 export const newAddress = 20
+/**
+ * Disables duplicate address detection, which blocks an IPv6 address for a second. The agent does its own
+ * check.
+ */
 export const noDuplicateCheck = 0x02
 export const noPrefixRoute = 0x200
 const getAddress = 22
@@ -285,8 +289,3 @@ export const metricAttribute = 9
 /** "Qb". Higher than network managers' metrics, so a virtual IP's route never displaces theirs. */
 export const markMetric = 0x5162
 const permanentFlag = 0x80
-
-/**
- * Disables duplicate address detection, which blocks an IPv6 address for a second. The agent does its own
- * check.
- */
