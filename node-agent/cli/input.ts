@@ -1,9 +1,8 @@
 /** Reads a command's input files. Every failure is a `CommandFailure` with the usage exit status. */
-import { reasonOf } from "../../protocol/result.ts"
 import { readBounded } from "../host/files/bounded.ts"
 import { readSecretLine } from "../host/files/key.ts"
 import { decodeLeniently, decodeText } from "../host/files/text.ts"
-import { usageFailure, valid, warn } from "../processes/output.ts"
+import { orFail, usageFailure, valid, warn } from "../processes/output.ts"
 
 export function readInput(path: string): string {
   return valid(decodeText(readBytes(path)), path)
@@ -24,11 +23,7 @@ export function hasText(path: string, text: string): boolean {
 }
 
 function readBytes(path: string): Uint8Array {
-  try {
-    return readBounded(path)
-  } catch (cause) {
-    throw usageFailure(`${path}: ${reasonOf(cause)}`)
-  }
+  return orFail(path, () => readBounded(path), usageFailure)
 }
 
 /** Reads a one-line credential or key from a file that only its owner can read. */

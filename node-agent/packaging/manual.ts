@@ -8,6 +8,7 @@ import { type DescribedTable, describeTables } from "../../protocol/configuratio
 import { profiles } from "../../protocol/configuration/profiles.ts"
 import type { Keys } from "../../protocol/configuration/schema.ts"
 import { defaultPaths } from "../../protocol/default-paths.ts"
+import { upperFirst } from "../../protocol/wording.ts"
 import { type Entry, entriesOf } from "../cli/command-line/description.ts"
 import { type Block, blocksOf } from "../cli/command-line/help.ts"
 import { firstExamples } from "../cli/command-line/overview.ts"
@@ -157,8 +158,4 @@ function plain(text: string): string {
     .replaceAll("-", "\\-")
     .replaceAll(/`([^`]+)`/g, "\\fB$1\\fR")
     .replaceAll(/^(?=[.'])/gm, "\\&")
-}
-
-function upperFirst(text: string): string {
-  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`
 }

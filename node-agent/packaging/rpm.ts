@@ -6,6 +6,7 @@
 import { execFileSync } from "node:child_process"
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs"
 import { join, relative } from "node:path"
+import { upperFirst } from "../../protocol/wording.ts"
 import { write } from "./installation.ts"
 import { type CompressedOptions, installOptionsFile } from "./packages.ts"
 
@@ -65,7 +66,7 @@ function specOf(options: CompressedOptions, root: string): string {
   return `Name: ${name}
 Version: ${version}
 Release: 1
-Summary: ${summary.slice(0, 1).toUpperCase()}${summary.slice(1)}
+Summary: ${upperFirst(summary)}
 License: Apache-2.0
 Group: Productivity/Clustering/HA
 Packager: ${author}

@@ -17,7 +17,7 @@
 import { receiverIn } from "../../protocol/events/recorded.ts"
 import { type WallTime, wallTime } from "../../protocol/units.ts"
 import type { Group, RoutingContext } from "../../worker/alerts/groups.ts"
-import type { PlacedEvent } from "../../worker/alerts/incidents.ts"
+import type { PlacedEvent } from "../../worker/alerts/incident.ts"
 import { newEvent } from "../../worker/alerts/new-event.ts"
 import type { Notification, Outcome } from "../../worker/alerts/notification.ts"
 import { replaceReceivers } from "../../worker/alerts/outbox/failures.ts"

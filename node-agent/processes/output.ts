@@ -1,6 +1,6 @@
 /** Output, failures and exit statuses shared by all commands and processes. */
 import { printable, printableJson } from "../../protocol/printable.ts"
-import type { Result } from "../../protocol/result.ts"
+import { type Result, reasonOf } from "../../protocol/result.ts"
 
 /** Exit statuses of all commands except `status`, which has its own. */
 export const exitStatus = {
@@ -60,6 +60,15 @@ export function succeeded<T>(result: Result<T, string>, subject?: string, fail =
 /** Like `succeeded`, for input: an error has the exit status for invalid options or configuration. */
 export function valid<T>(result: Result<T, string>, subject?: string): T {
   return succeeded(result, subject, usageFailure)
+}
+
+/** Runs `work`, which must not wait. What it throws fails the command, with the reason after `subject`. */
+export function orFail<T>(subject: string, work: () => T, fail = failure): T {
+  try {
+    return work()
+  } catch (cause) {
+    throw fail(`${subject}: ${reasonOf(cause)}`)
+  }
 }
 
 let isTextOnStderr = false

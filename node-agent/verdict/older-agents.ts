@@ -5,9 +5,7 @@
  */
 import type { Threat } from "../core/outlook.ts"
 import { type Reason, releasedWords } from "../core/service/coordinator/reasons.ts"
-import type { NodeStatus } from "../core/status.ts"
-
-type Service = NodeStatus["services"][number]
+import type { NodeStatus, ServiceEntry } from "../core/status.ts"
 
 export function withReasonCodes(status: NodeStatus): NodeStatus {
   const services = status.services.map((each) => ({ ...excludedIn(each), ...each, ...codeOf(each) }))
@@ -15,7 +13,7 @@ export function withReasonCodes(status: NodeStatus): NodeStatus {
   return { ...status, services, ...(outlook && { outlook }) }
 }
 
-function codeOf({ reason, reason_code }: Service): Pick<Service, "reason_code" | "reason_nodes"> {
+function codeOf({ reason, reason_code }: ServiceEntry): Pick<ServiceEntry, "reason_code" | "reason_nodes"> {
   if (reason === undefined || reason_code !== undefined) return {}
   const [, unfenced] = /^no proof that (.+) stopped: quorumbeat fence confirm$/.exec(reason) ?? []
   if (unfenced !== undefined) return { reason_code: "needs-confirmation", reason_nodes: unfenced.split(", ") }
@@ -26,7 +24,7 @@ function codeOf({ reason, reason_code }: Service): Pick<Service, "reason_code" |
 
 const inStandby = /\S+(?= is in standby)/g
 
-function excludedIn({ reason }: Service): Pick<Service, "excluded"> {
+function excludedIn({ reason }: ServiceEntry): Pick<ServiceEntry, "excluded"> {
   const nodes = reason?.match(inStandby)
   return nodes ? { excluded: nodes.map((node) => ({ node, code: "standby" })) } : {}
 }

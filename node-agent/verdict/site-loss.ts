@@ -3,11 +3,9 @@
 import { never } from "../../protocol/assert.ts"
 import type { SiteLossLimit } from "../../protocol/proof-sheet/site-loss.ts"
 import type { SiteLoss } from "../core/service/replicas/site-loss.ts"
-import type { NodeStatus } from "../core/status.ts"
+import type { NodeStatus, ServiceEntry } from "../core/status.ts"
 import type { Problem, Verdict } from "./verdict.ts"
 import { duration, secondText } from "./words.ts"
-
-type Service = NodeStatus["services"][number]
 
 export const roundTrip = "each commit takes a round trip between the sites"
 
@@ -55,7 +53,7 @@ export const limitAdvice: Readonly<Record<SiteLossLimit, string>> = {
   "needs-confirmation": "Set proof to gate, watchdog or self-lease",
 }
 
-function remedyFor({ name: service, down, at_holder }: Service, loss: SiteLoss): string | undefined {
+function remedyFor({ name: service, down, at_holder }: ServiceEntry, loss: SiteLoss): string | undefined {
   if (loss.outcome === "survived") return undefined
   const { cause, about_site: site, about_nodes: nodes = [] } = loss
   const there = (commands: string): string => `At site ${site}: ${commands}`
@@ -104,7 +102,7 @@ function remedyFor({ name: service, down, at_holder }: Service, loss: SiteLoss):
   }
 }
 
-export function stalledWrites({ name, stalled }: Service): readonly Problem[] {
+export function stalledWrites({ name, stalled }: ServiceEntry): readonly Problem[] {
   if (stalled === undefined) return []
   const fix = stalled.witness_counts
     ? "Repair the link between the sites, or the connection to the witness."

@@ -469,3 +469,7 @@ export const fileOf = (kinds: Kinds) =>
 export type Draft = ReturnType<typeof fileOf> extends Shape<unknown, infer Read> ? Read : never
 /** A file in which every individual value is valid. */
 export type ConfigFile = ReturnType<typeof fileOf> extends Shape<infer Valid, unknown> ? Valid : never
+
+export type NodeDraft = Draft["nodes"][number]
+
+export type ServiceDraft = Draft["services"][number]

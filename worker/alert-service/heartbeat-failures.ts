@@ -4,7 +4,7 @@
  * pings.
  */
 import type { WallTime } from "../../protocol/units.ts"
-import type { PlacedEvent } from "../alerts/incidents.ts"
+import type { PlacedEvent } from "../alerts/incident.ts"
 import { newEvent } from "../alerts/new-event.ts"
 import type { AlertTables } from "./tables.ts"
 

@@ -9,7 +9,8 @@ import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { Evidence } from "../alerts/evidence.ts"
 import type { Group, RoutingContext } from "../alerts/groups.ts"
-import { acknowledged, type Incident, type PlacedEvent, resolvedBy } from "../alerts/incidents.ts"
+import type { Incident, PlacedEvent } from "../alerts/incident.ts"
+import { acknowledged, resolvedBy } from "../alerts/incidents.ts"
 import type { Notification } from "../alerts/notification.ts"
 import {
   type Advanced,

@@ -2,7 +2,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { isFlapping } from "../alerts/flapping.ts"
 import type { Group } from "../alerts/groups.ts"
-import { type Incident, isFiring } from "../alerts/incidents.ts"
+import { type Incident, isFiring } from "../alerts/incident.ts"
 import type { Notification } from "../alerts/notification.ts"
 import type { QueuedNotification } from "../alerts/outbox/state.ts"
 import { formatMatcher } from "../alerts/rules/matchers.ts"

@@ -5,7 +5,7 @@
  */
 import type { WallTime } from "../../protocol/units.ts"
 import type { Group } from "../alerts/groups.ts"
-import type { PlacedEvent } from "../alerts/incidents.ts"
+import type { PlacedEvent } from "../alerts/incident.ts"
 import { movedAway } from "../alerts/outbox/former.ts"
 import { formerName } from "../alerts/outbox/state.ts"
 import { addReceiver, behindNewRoute } from "../alerts/rules/addition.ts"

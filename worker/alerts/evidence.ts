@@ -6,7 +6,7 @@
 
 import { endsOf } from "../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../protocol/units.ts"
-import type { PlacedEvent } from "./incidents.ts"
+import type { PlacedEvent } from "./incident.ts"
 import type { Labels } from "./rules/matchers.ts"
 
 /**

@@ -16,7 +16,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { Evidence } from "./evidence.ts"
-import { type Incident, isFiring, isMomentary } from "./incidents.ts"
+import { type Incident, isFiring, isMomentary } from "./incident.ts"
 import type { Notification, NotificationAction, NotifiedIncident } from "./notification.ts"
 import { groupLabels, type Target, timingsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"

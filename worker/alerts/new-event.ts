@@ -1,6 +1,6 @@
 /** Creates an event that the witness or a node's pager has detected. Pure. */
 import { catalogue, type EventKind } from "../../protocol/events/catalogue.ts"
-import type { PlacedEvent } from "./incidents.ts"
+import type { PlacedEvent } from "./incident.ts"
 
 /** `key` distinguishes events of the same kind. An event with the same kind and key is recorded only once. */
 export function newEvent(

@@ -4,8 +4,7 @@ import type { CatalogueEntry } from "../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import type { Severity } from "../../protocol/witness/summaries.ts"
 import { originOf } from "./evidence.ts"
-import { incidentId } from "./identity.ts"
-import type { Incident, KindRule, Signal } from "./incidents.ts"
+import { type Incident, incidentId, type KindRule, type Signal } from "./incident.ts"
 
 /** Creates the incident for a new condition or one-off event. It is not open yet. */
 export function newIncident(

@@ -21,7 +21,7 @@ export type IncidentPhase = "open" | "acknowledged" | "resolved"
 
 /** An incident as receivers see it. Its text comes from operators and nodes, so formats must escape it. */
 export interface NotifiedIncident {
-  /** 32 hexadecimal digits (`identity.ts`). */
+  /** 32 hexadecimal digits (`incident.ts`). */
   readonly id: string
   readonly phase: IncidentPhase
   /** From the catalogue, for example `node-down`. */

@@ -4,7 +4,7 @@ import { entryOfKind } from "../../protocol/events/catalogue.ts"
 import type { NodeId, SiteId } from "../../protocol/units.ts"
 import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
 import { originOf } from "./evidence.ts"
-import type { PlacedEvent } from "./incidents.ts"
+import type { PlacedEvent } from "./incident.ts"
 import type { KnownNames } from "./rules/advice.ts"
 
 /** The part of a cluster's configuration that this needs. */

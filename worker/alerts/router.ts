@@ -18,22 +18,24 @@ import {
   released,
 } from "./groups.ts"
 import {
+  type Incident,
+  type Incidents,
+  isMomentary,
+  type KindRule,
+  noted,
+  type PlacedEvent,
+  type Signal,
+  symptomOf,
+} from "./incident.ts"
+import {
   contradicted,
   corrected,
   expireIncidents,
-  type Incident,
   type IncidentContext,
-  type Incidents,
-  isMomentary,
   isRelapse,
-  type KindRule,
   nextExpiry,
-  noted,
-  type PlacedEvent,
   recovered,
   relapse,
-  type Signal,
-  symptomOf,
   takeSignal,
 } from "./incidents.ts"
 import { newEvent } from "./new-event.ts"

@@ -5,8 +5,7 @@
  */
 import { type WallTime, wallTime } from "../../protocol/units.ts"
 import { type Group, newGroup } from "./groups.ts"
-import { incidentId } from "./identity.ts"
-import type { Incident } from "./incidents.ts"
+import { type Incident, incidentId } from "./incident.ts"
 import { type Target, timingsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
 

@@ -10,7 +10,7 @@
 import { catalogue, entryOfKind, knownEntry, knownKind } from "../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
-import { type Incident, isMomentary } from "./incidents.ts"
+import { type Incident, isMomentary } from "./incident.ts"
 import { type Labels, type Matcher, matchesAll } from "./rules/matchers.ts"
 import type { AlertRules, NamedTime, Route } from "./rules/rules.ts"
 import { isoTime } from "./text.ts"

@@ -1,7 +1,7 @@
 /** Runs admin commands for credentials and node keys. */
 import { never } from "../../protocol/assert.ts"
 import type { WallTime } from "../../protocol/units.ts"
-import type { PlacedEvent } from "../alerts/incidents.ts"
+import type { PlacedEvent } from "../alerts/incident.ts"
 import type { WitnessConfiguration } from "../arbiter/configuration.ts"
 import type { AdminCommand } from "../common/admin-commands.ts"
 import { readClock } from "../common/clock.ts"

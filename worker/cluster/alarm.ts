@@ -6,7 +6,7 @@
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
-import type { PlacedEvent } from "../alerts/incidents.ts"
+import type { PlacedEvent } from "../alerts/incident.ts"
 import { newEvent } from "../alerts/new-event.ts"
 import { readClock } from "../common/clock.ts"
 import { exceededLimit } from "../common/quota-error.ts"

@@ -6,7 +6,7 @@
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
-import type { PlacedEvent } from "../alerts/incidents.ts"
+import type { PlacedEvent } from "../alerts/incident.ts"
 import type { RequestReason } from "../common/errors.ts"
 import type { Scope } from "../common/scopes.ts"
 import type { CountedSql } from "../storage/sql.ts"

@@ -22,3 +22,5 @@ export function h(tag: string, attributes: Attributes | null, ...children: reado
 function shown<Value>(value: Value): Value | string {
   return typeof value === "string" ? printable(value) : value
 }
+
+export const soft = (text: string): Element => h("span", { class: "soft" }, text)

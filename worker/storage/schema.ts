@@ -8,7 +8,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
-import type { PlacedEvent } from "../alerts/incidents.ts"
+import type { PlacedEvent } from "../alerts/incident.ts"
 import type { TimeCursor } from "../common/page.ts"
 import type { KnownPlace } from "../common/place.ts"
 import type { CountedSql, Row } from "./sql.ts"

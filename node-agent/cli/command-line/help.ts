@@ -1,4 +1,6 @@
 /** The help of a command or action, as blocks that `--help` prints and the manual typesets. */
+
+import { upperFirst } from "../../../protocol/wording.ts"
 import { type Definition, definitions } from "../table.ts"
 import { actionsOf, type Entry, entriesOf, type Option, optionsOf, placeholderOf } from "./description.ts"
 
@@ -51,7 +53,7 @@ export function blocksOf(entry: Entry): readonly Block[] {
 }
 
 function sentenceOf(summary: string): string {
-  return `${summary.slice(0, 1).toUpperCase()}${summary.slice(1)}.`
+  return `${upperFirst(summary)}.`
 }
 
 function usageOf({ path, description }: Entry): readonly string[] {

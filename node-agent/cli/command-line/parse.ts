@@ -1,6 +1,7 @@
 /** Runs a command line: finds the action, and checks the words and options against its description. */
 import { parseArgs } from "node:util"
 import { nearest } from "../../../protocol/configuration/errors.ts"
+import { inWords } from "../../../protocol/wording.ts"
 import { CommandFailure, exitStatus, print, printJson, usageFailure } from "../../processes/output.ts"
 import { requireAgentAccess } from "../agent-client.ts"
 import {
@@ -66,7 +67,7 @@ function dispatch(
     if (first !== undefined) throw unknownWord(path, "action", first.value, [...actions.keys()])
   }
   if (description.run === undefined)
-    throw wrongUse(path, `ACTION is missing (expected ${alternatives([...actions.keys()])})`)
+    throw wrongUse(path, `ACTION is missing (expected ${inWords([...actions.keys()], "or")})`)
   // A script that asks for JSON must not get text.
   const { json: _, ...ignored } = description.ignoresOtherOptions ? siblingOptions : {}
   const { words, values } = parse(entry, parameters, ignored)
@@ -143,7 +144,7 @@ function textOf(path: string, { rawName, value: text, inlineValue }: OptionToken
   if (text === undefined || (!inlineValue && /^-./.test(text)))
     throw wrongUse(path, `${placeholderOf(option)} is missing after ${rawName}`)
   if (typeof value === "object" && !value.includes(text))
-    throw usageFailure(`${rawName} ${text}: expected ${alternatives(value)}`)
+    throw usageFailure(`${rawName} ${text}: expected ${inWords(value, "or")}`)
   const number = Number(text)
   if (range !== undefined && !(Number.isInteger(number) && number >= range[0] && number <= range[1]))
     throw usageFailure(`${rawName} ${text}: expected a whole number from ${range[0]} to ${range[1]}`)
@@ -174,7 +175,7 @@ export function unknownWord(
   known: readonly string[],
 ): CommandFailure {
   const meant = closest(word, known)
-  const hint = meant === undefined ? `expected ${alternatives(known)}` : `did you mean \`${meant}\`?`
+  const hint = meant === undefined ? `expected ${inWords(known, "or")}` : `did you mean \`${meant}\`?`
   return wrongUse(path, `unknown ${noun} \`${word}\` (${hint})`)
 }
 
@@ -187,9 +188,4 @@ function closest(word: string, known: readonly string[]): string | undefined {
 
 function wrongUse(path: string, problem: string): CommandFailure {
   return usageFailure(`${problem}; see \`${path} --help\``)
-}
-
-/** For example "start, stop or move". */
-function alternatives(words: readonly string[]): string {
-  return words.length < 2 ? words.join() : `${words.slice(0, -1).join(", ")} or ${words.at(-1)}`
 }

@@ -1,11 +1,10 @@
 /** `quorumbeat config`: checks a configuration, and applies it to the running cluster. */
 
 import { defaultPaths } from "../../../protocol/default-paths.ts"
-import { reasonOf } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
-import { exitStatus, failure, print, succeeded, usageFailure } from "../../processes/output.ts"
+import { exitStatus, orFail, print, succeeded, usageFailure } from "../../processes/output.ts"
 import { agentOption, fetchConfigurationText } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -108,12 +107,10 @@ async function switchWanProfile(name: string, runtimeDirectory: string, yes: boo
 
 async function fetchTo(file: string, runtimeDirectory: string): Promise<number> {
   const text = await fetchConfigurationText(runtimeDirectory)
-  try {
+  orFail(file, () => {
     noteChange(!hasText(file, text))
     replaceFileNow(file, text, { mode: 0o644, survives: "replacement" })
-  } catch (cause) {
-    throw failure(`${file}: ${reasonOf(cause)}`)
-  }
+  })
   print(`wrote the configuration of the running cluster to ${file}`)
   return exitStatus.done
 }

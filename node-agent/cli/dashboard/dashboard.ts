@@ -6,9 +6,8 @@ import { join } from "node:path"
 import { createInterface } from "node:readline"
 import { formatUdpAddress, parseUdpAddress } from "../../../protocol/configuration/address.ts"
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
-import { reasonOf } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { exitStatus, failure, print, usageFailure, warn } from "../../processes/output.ts"
+import { exitStatus, failure, orFail, print, usageFailure, warn } from "../../processes/output.ts"
 import { agentOption, fetchConfiguration } from "../agent-client.ts"
 import { command } from "../command-line/parse.ts"
 import { operatorName } from "../operator/name.ts"
@@ -74,11 +73,7 @@ function certificateOf(certFile: string | undefined, keyFile: string | undefined
   if (certFile === undefined || keyFile === undefined)
     throw usageFailure("--tls-cert and --tls-key must be used together")
   const read = (file: string): string => {
-    try {
-      return readFileSync(file, "utf8")
-    } catch (cause) {
-      throw usageFailure(`${file}: ${reasonOf(cause)}`)
-    }
+    return orFail(file, () => readFileSync(file, "utf8"), usageFailure)
   }
   return { cert: read(certFile), key: read(keyFile) }
 }

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { elapsed, type Instant, instant, wallTime } from "../../../protocol/units.ts"
 import type { CloneStatus } from "../../core/service/clones.ts"
-import type { NodeStatus } from "../../core/status.ts"
+import type { NodeStatus, ServiceEntry } from "../../core/status.ts"
 import { type FlightRecord, parseFlightRecord } from "../../host/flight/record.ts"
 import { lastTakeover, type Takeover } from "../../host/flight/takeover.ts"
 import { failure, succeeded } from "../../processes/output.ts"
@@ -14,8 +14,6 @@ import { idleAtHolder, standbyLines, standbysIn } from "../../verdict/whereabout
 import { duration, timeText } from "../../verdict/words.ts"
 import { keepRecordAt } from "../agent-client.ts"
 
-type Service = NodeStatus["services"][number]
-
 export interface Where {
   readonly runtimeDirectory: string
   readonly stateDirectory: string
@@ -24,7 +22,7 @@ export interface Where {
 /** `at` is a wall-clock time; undefined means now. */
 export async function explainService(
   status: NodeStatus,
-  service: Service,
+  service: ServiceEntry,
   { runtimeDirectory, stateDirectory }: Where,
   at: number | undefined,
 ): Promise<readonly string[]> {
@@ -45,7 +43,7 @@ export async function explainService(
   return [...lines, ...(lines.length === 0 ? [] : [""]), ...takeoverLines(service.name, takeover, timeOf)]
 }
 
-export function currentLines(status: NodeStatus, service: Service): readonly string[] {
+export function currentLines(status: NodeStatus, service: ServiceEntry): readonly string[] {
   const { name, state, owner, reason, unable = [], failures = [], preferred } = service
   if (service.reason_code === "no-ticket" && owner === undefined)
     return [
@@ -71,7 +69,7 @@ export function currentLines(status: NodeStatus, service: Service): readonly str
 }
 
 /** Sites tell each other which services they run, but not on which node. */
-function placeElsewhere({ name, active_site: site, at_holder: there }: Service): string {
+function placeElsewhere({ name, active_site: site, at_holder: there }: ServiceEntry): string {
   const idle = idleAtHolder(there)
   if (idle !== undefined) return `${name} is ${idle}.`
   if (site !== undefined) return `${name} runs at site ${site}. Run this command there to see its node.`

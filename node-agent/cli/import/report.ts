@@ -7,11 +7,10 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { nameShape, nameText } from "../../../protocol/configuration/values.ts"
 import { oneLine, shellWord } from "../../../protocol/printable.ts"
-import { reasonOf } from "../../../protocol/result.ts"
 import { createFileNow, replaceFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { bracketed } from "../../host/joining/new-node.ts"
-import { exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
+import { exitStatus, orFail, print, usageFailure } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import type { Options, Values } from "../command-line/description.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
@@ -132,12 +131,10 @@ function write(file: string, text: string, force: boolean): void {
   if (isSame) return
   if (existsSync(file) && !force)
     throw usageFailure(`${file} exists; name another file with --output, or overwrite it with --force`)
-  try {
+  orFail(file, () => {
     if (force) replaceFileNow(file, text, { mode: 0o644, survives: "replacement" })
     else createFileNow(file, text, 0o644)
-  } catch (cause) {
-    throw failure(`${file}: ${reasonOf(cause)}`)
-  }
+  })
 }
 
 /** What needs attention comes last, where a terminal still shows it. Losses are grouped by reason. */

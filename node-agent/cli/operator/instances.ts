@@ -1,7 +1,7 @@
 /** What the commands that work on the instances of a service with replicas share. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { err, ok, type Result } from "../../../protocol/result.ts"
-import type { NodeStatus } from "../../core/status.ts"
+import type { ServiceEntry } from "../../core/status.ts"
 import type { InstanceAnswer } from "../../host/control/api/instance-requests.ts"
 import type { JobKind, JobsReport } from "../../host/control/services/replica/instance-jobs.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
@@ -10,14 +10,13 @@ import { askOwnNode, fetchStatus, OlderAgent } from "../agent-client.ts"
 import { askNode } from "../questions.ts"
 import { operatorName } from "./name.ts"
 
-export type Service = NodeStatus["services"][number]
-export type Replica = NonNullable<Service["replicas"]>[number]
+export type Replica = NonNullable<ServiceEntry["replicas"]>[number]
 
 /** Times in ms. */
 const poll = 200
 const silenceMax = 30_000
 
-export function replicaOn({ replicas = [] }: Service, node: string): Replica | undefined {
+export function replicaOn({ replicas = [] }: ServiceEntry, node: string): Replica | undefined {
   return replicas.find((each) => each.node === node)
 }
 
@@ -32,7 +31,7 @@ export class Instances {
   }
 
   /** The service in a status that is newer than this call. */
-  async service(): Promise<Service> {
+  async service(): Promise<ServiceEntry> {
     const from = performance.now()
     for (; performance.now() - from < silenceMax; await sleep(poll)) {
       const asked = performance.now()
@@ -45,7 +44,7 @@ export class Instances {
   }
 
   /** Throws unless the service has an open primary that the cluster manages. */
-  async running(): Promise<Service & { readonly primary: string }> {
+  async running(): Promise<ServiceEntry & { readonly primary: string }> {
     const service = await this.service()
     if (service.replicas === undefined) throw usageFailure(`${this.name} is not a service with replicas`)
     if (service.maintenance) throw failure(`${this.name} is in maintenance: end that first`)
@@ -60,10 +59,10 @@ export class Instances {
    */
   async until(
     what: string,
-    holds: (service: Service) => boolean,
+    holds: (service: ServiceEntry) => boolean,
     timeout: number,
     steady = 0,
-  ): Promise<Service | undefined> {
+  ): Promise<ServiceEntry | undefined> {
     return waitingFor(what, async () => {
       const deadline = performance.now() + timeout
       for (let since: number | undefined; performance.now() < deadline; ) {
@@ -111,7 +110,7 @@ export class Instances {
     })
   }
 
-  #newNotes(service: Service, node: string): readonly string[] {
+  #newNotes(service: ServiceEntry, node: string): readonly string[] {
     const texts = (replicaOn(service, node)?.notes ?? []).map(({ text }) => text)
     const unknown = texts.filter((text) => !this.#printed.has(`${node} ${text}`))
     for (const text of unknown) this.#printed.add(`${node} ${text}`)

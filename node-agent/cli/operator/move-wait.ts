@@ -1,14 +1,12 @@
 /** On a terminal and on the dashboard, a move waits for the switchover, and says where the service runs. */
 import { setTimeout as sleep } from "node:timers/promises"
-import type { NodeStatus } from "../../core/status.ts"
+import type { ServiceEntry } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { CommandFailure, exitStatus, failure } from "../../processes/output.ts"
 import { logAdvice } from "../../verdict/advice/advice.ts"
 import { judge } from "../../verdict/verdict.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { freshStatus } from "../config/ordering.ts"
-
-type Service = NodeStatus["services"][number]
 
 /** In ms. It covers the stop on one node and the start on another, for most services. */
 const timeout = 60_000
@@ -40,9 +38,9 @@ export async function watchMove(
   return () => awaitMove(before, target.name, runtimeDirectory)
 }
 
-async function awaitMove(before: Service, target: string, runtimeDirectory: string): Promise<string> {
+async function awaitMove(before: ServiceEntry, target: string, runtimeDirectory: string): Promise<string> {
   const { name } = before
-  const failuresOf = ({ failures }: Service) => failures.find(({ node }) => node === target)?.count ?? 0
+  const failuresOf = ({ failures }: ServiceEntry) => failures.find(({ node }) => node === target)?.count ?? 0
   const from = performance.now()
   let [restsSince, knownFailures, hasFailed] = [from, failuresOf(before), false]
   for (;;) {

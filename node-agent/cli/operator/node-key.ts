@@ -7,12 +7,11 @@
  */
 import { readFileSync, rmSync } from "node:fs"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
-import { reasonOf } from "../../../protocol/result.ts"
 import { createNodeKey, readNodeKey } from "../../host/files/key.ts"
 import { fileWithKey, nodeKeyFiles } from "../../host/files/node-key-files.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { decodeText } from "../../host/files/text.ts"
-import { exitStatus, failure, print, succeeded } from "../../processes/output.ts"
+import { exitStatus, failure, orFail, print, succeeded } from "../../processes/output.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { noteFields } from "../command-line/outcome.ts"
 import { withPublicKey } from "../config/text/cluster-text.ts"
@@ -60,12 +59,10 @@ function nextKey(next: string, activeKey: string | undefined): string {
 
 /** The copy survives a power failure. */
 function copyKey(from: string, to: string): void {
-  try {
+  orFail(to, () => {
     const text = decodeText(readFileSync(from))
     if (text.kind === "error") throw new Error(text.error)
     rmSync(`${to}.new`, { force: true })
     replaceFileNow(to, text.value, { mode: 0o400, survives: "replacement" })
-  } catch (cause) {
-    throw failure(`${to}: ${reasonOf(cause)}`)
-  }
+  })
 }

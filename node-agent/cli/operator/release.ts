@@ -6,11 +6,12 @@
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import { type NodeId, serviceName } from "../../../protocol/units.ts"
+import type { ServiceEntry } from "../../core/status.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
 import { CommandFailure, failure, print } from "../../processes/output.ts"
 import { askCore, commandAgent, fetchConfiguration, fetchStatus, Refusal } from "../agent-client.ts"
 import type { NodeCopy } from "../config/preview/copies.ts"
-import type { Instances, Service } from "./instances.ts"
+import type { Instances } from "./instances.ts"
 
 /** Times in ms. */
 const stopTimeout = 300_000
@@ -94,7 +95,7 @@ export function stateLines(copies: readonly NodeCopy[], released: Released | und
 }
 
 /** The database is not stopped for a removal that cannot succeed. */
-async function refuseEarly({ name, runtimeDirectory }: Instances, service: Service): Promise<void> {
+async function refuseEarly({ name, runtimeDirectory }: Instances, service: ServiceEntry): Promise<void> {
   if (service.maintenance) throw failure(`${name} is in maintenance: end that first`)
   const { node, peers, witness } = (await fetchStatus(runtimeDirectory)).status
   const site = peers.find((peer) => peer.name === service.last_primary)?.site ?? node.site
@@ -103,18 +104,18 @@ async function refuseEarly({ name, runtimeDirectory }: Instances, service: Servi
     throw failure(`the witness does not answer, so ${name} cannot be removed now: see quorumbeat status`)
 }
 
-async function release(instances: Instances, before: Service): Promise<Released> {
+async function release(instances: Instances, before: ServiceEntry): Promise<Released> {
   const { runtimeDirectory } = instances
   const service = serviceName(instances.name)
   print(`stopping ${service}`)
   await commandAgent(runtimeDirectory, { kind: "service-stop", service })
-  const isStopped = ({ state, owner }: Service): boolean => state === "stopped" && owner === undefined
+  const isStopped = ({ state, owner }: ServiceEntry): boolean => state === "stopped" && owner === undefined
   // A failover may have come before the stop.
   const stopped = await instances.until(`${service} to stop`, isStopped, stopTimeout)
   const { nodes } = await fetchConfiguration(runtimeDirectory)
   const primary = nodes.find(({ name }) => name === stopped?.last_primary)
   if (primary === undefined) throw failure(`${service} has not stopped: see quorumbeat status`)
-  const isAlone = ({ replicas = [] }: Service): boolean =>
+  const isAlone = ({ replicas = [] }: ServiceEntry): boolean =>
     replicas.every(({ node, in_sync }) => in_sync === (node === primary.name))
   const inSync = (stopped?.replicas ?? []).filter((each) => each.in_sync).map(({ node }) => node)
   const report = await instances.ask(primary.name)

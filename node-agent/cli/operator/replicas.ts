@@ -1,5 +1,6 @@
 /** `quorumbeat service restart` and `reinit`: work on the instances of a running service with replicas. */
 import { serviceName } from "../../../protocol/units.ts"
+import type { ServiceEntry } from "../../core/status.ts"
 import { pendingRestart, settingsRejected } from "../../core/step/replica.ts"
 import { exitStatus, failure, print, succeeded, usageFailure } from "../../processes/output.ts"
 import { dataWords } from "../../verdict/services/copies.ts"
@@ -8,20 +9,21 @@ import { commandAgent, fetchConfiguration } from "../agent-client.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { aligned } from "../table.ts"
 import { confirmed } from "./action.ts"
-import { type Instances, type Replica, replicaOn, type Service } from "./instances.ts"
+import { type Instances, type Replica, replicaOn } from "./instances.ts"
 
 /** Times in ms. The status shows a replica's notes, and that it has left the in-sync set, with a delay. */
 const syncTimeout = 600_000
 const joinTimeout = 20_000
 const steady = 2_500
 
-const countInSync = ({ replicas = [] }: Service): number => replicas.filter((each) => each.in_sync).length
+const countInSync = ({ replicas = [] }: ServiceEntry): number =>
+  replicas.filter((each) => each.in_sync).length
 
 const noteOf = (replica: Replica | undefined, topic: string): string | undefined =>
   replica?.notes?.find((each) => each.topic === topic)?.text
 
 /** Shows what `accept-loss` chooses between. */
-export function printCopies(service: Service | undefined): void {
+export function printCopies(service: ServiceEntry | undefined): void {
   const { replicas = [], acknowledged: mark } = service ?? {}
   if (replicas.length === 0 || replicas.some(({ role }) => role === "primary")) return
   const rows = replicas.map((each) => [
@@ -57,7 +59,7 @@ export async function restartInstances(instances: Instances, only: string | unde
     const answer = succeeded(await instances.ask(node), "nothing was restarted")
     hasOperations = answer.has_operations
   }
-  const restart = async (node: string): Promise<Service> => {
+  const restart = async (node: string): Promise<ServiceEntry> => {
     const current = (await instances.running()).primary
     print(`${node}: restarting the ${node === current ? "primary" : "replica"}`)
     noteChange()
@@ -65,7 +67,7 @@ export async function restartInstances(instances: Instances, only: string | unde
     else await instances.run(node, "restart")
     return await untilBack(instances, before, node)
   }
-  let after: Service = before
+  let after: ServiceEntry = before
   for (const { node } of others) after = await restart(node)
   if (chosen.length > others.length) {
     after = await restart(primary)
@@ -80,8 +82,8 @@ export async function restartInstances(instances: Instances, only: string | unde
 }
 
 /** With `synchronous`, another replica may have taken the node's place in the in-sync set. */
-async function untilBack(instances: Instances, before: Service, node: string): Promise<Service> {
-  const isBack = (service: Service): boolean =>
+async function untilBack(instances: Instances, before: ServiceEntry, node: string): Promise<ServiceEntry> {
+  const isBack = (service: ServiceEntry): boolean =>
     service.replicas?.some(({ role }) => role === "primary") === true &&
     ["primary", "following"].includes(replicaOn(service, node)?.role ?? "") &&
     countInSync(service) >= countInSync(before)
@@ -143,20 +145,20 @@ export async function reinitReplica(
   if (!yes) await confirmed(isLast ? `${risk}, and ${meanwhile} until the copy is complete` : risk)
   print(`${node}: copying from ${service.primary}; this continues if you interrupt the command`)
   await instances.run(node, deletesFirst ? "reinit-delete-first" : "reinit")
-  const isBack = (now: Service): boolean => replicaOn(now, node)?.in_sync === true
+  const isBack = (now: ServiceEntry): boolean => replicaOn(now, node)?.in_sync === true
   const after =
     (await instances.until(`${node} to catch up`, isBack, joinTimeout)) ?? (await instances.service())
   print(`${node}: copied, ${syncWords(after, node)}`)
   return exitStatus.done
 }
 
-function syncWords(service: Service, node: string): string {
+function syncWords(service: ServiceEntry, node: string): string {
   const { role, in_sync } = replicaOn(service, node) ?? {}
   if (role === "primary") return "takes writes"
   return in_sync ? "in sync" : `${role}, not in sync`
 }
 
-function refuseUnknown(service: Service, node: string): void {
+function refuseUnknown(service: ServiceEntry, node: string): void {
   if (replicaOn(service, node) !== undefined) return
   const nodes = service.replicas?.map((each) => each.node).join(", ")
   throw usageFailure(`${node}: not a node of service ${service.name}, which has ${nodes}`)

@@ -16,7 +16,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { codeOf, type Result, reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { failure, succeeded } from "../../processes/output.ts"
+import { failure, orFail, succeeded } from "../../processes/output.ts"
 import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
@@ -76,12 +76,10 @@ export function checkAccepted(path: string, text: string): void {
 }
 
 function write(path: string, text: string): void {
-  try {
+  orFail(`${path}: cannot be written`, () => {
     // The file may contain Corosync's key, so its mode stays.
     replaceFileNow(realpathSync(path), text, { mode: statSync(path).mode & 0o777, survives: "content" })
-  } catch (cause) {
-    throw failure(`${path}: cannot be written: ${reasonOf(cause)}`)
-  }
+  })
 }
 
 async function lockProxmox(): Promise<void> {

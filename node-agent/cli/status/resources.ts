@@ -3,6 +3,7 @@ import { virtualIpsOf } from "../../../protocol/configuration/checks/reserved-ad
 import type { ClusterConfig, ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import { withPointers } from "../../../protocol/configuration/kind.ts"
 import { appliesTo } from "../../../protocol/configuration/scope.ts"
+import { firstFew } from "../../../protocol/wording.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
 
@@ -46,6 +47,5 @@ const addressesShown = 3
 /** For a table cell. The label of a resource may list many addresses. */
 export function firstAddresses(labels: readonly string[]): string {
   const all = labels.flatMap((label) => label.split(", "))
-  if (all.length <= addressesShown + 1) return all.join(", ")
-  return `${all.slice(0, addressesShown).join(", ")} and ${all.length - addressesShown} more`
+  return all.length <= addressesShown + 1 ? all.join(", ") : firstFew(all, addressesShown)
 }

@@ -4,7 +4,7 @@
  */
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import type { NodeStatus } from "../../core/status.ts"
+import type { NodeStatus, ServiceEntry } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { explainsOutage, judge, type Verdict } from "../../verdict/verdict.ts"
 import { deferredWords, labelled, listOf, shownReason } from "../../verdict/words.ts"
@@ -47,8 +47,6 @@ export const highlights: readonly Highlight[] = [
   [/(?<= {2})(survived|running|in sync|ok)(?= {2}|[,:]|$)/, "good"],
 ]
 
-type Service = NodeStatus["services"][number]
-
 function servicesTable(
   status: NodeStatus,
   verdict: Verdict,
@@ -79,11 +77,15 @@ function servicesTable(
 }
 
 /** Another site runs the service, and this site has no more to say about it. */
-function isElsewhere({ state, active_site, reason_code }: Service): boolean {
+function isElsewhere({ state, active_site, reason_code }: ServiceEntry): boolean {
   return state === "stopped" && active_site !== undefined && reason_code === "no-ticket"
 }
 
-function remarksOn(service: Service, { sites, services }: NodeStatus, verdict: Verdict): readonly string[] {
+function remarksOn(
+  service: ServiceEntry,
+  { sites, services }: NodeStatus,
+  verdict: Verdict,
+): readonly string[] {
   const { name, ticket, mode, preferred, active_site: site, safety } = service
   const reason = isElsewhere(service) ? undefined : shownReason(service)
   const isAbove = explainsOutage(verdict, name)

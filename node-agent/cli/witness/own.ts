@@ -2,7 +2,6 @@
 import * as v from "valibot"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { parseJsonAs } from "../../../protocol/json.ts"
-import { reasonOf } from "../../../protocol/result.ts"
 import { readSecretLine } from "../../host/files/key.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { readOptional } from "../../host/kernel/optional-files.ts"
@@ -10,7 +9,7 @@ import type { WitnessAccess } from "../../host/witness/api.ts"
 import { parsePublicUrl } from "../../host/witness/own/address.ts"
 import { filesIn } from "../../host/witness/own/directory.ts"
 import { tryWorkerd } from "../../host/witness/workerd.ts"
-import { failure, usageFailure, valid } from "../../processes/output.ts"
+import { orFail, usageFailure, valid } from "../../processes/output.ts"
 import type { SavedWitness } from "./saved.ts"
 
 const addressSchema = v.object({
@@ -49,9 +48,7 @@ export function withPublicUrl(access: WitnessAccess, text: string | undefined): 
 
 export function storeAddress(directory: string, address: v.InferOutput<typeof addressSchema>): void {
   const path = filesIn(directory).address
-  try {
-    replaceFileNow(path, `${JSON.stringify(address)}\n`, { mode: 0o600, survives: "content" })
-  } catch (cause) {
-    throw failure(`${path}: cannot be written: ${reasonOf(cause)}`)
-  }
+  orFail(`${path}: cannot be written`, () =>
+    replaceFileNow(path, `${JSON.stringify(address)}\n`, { mode: 0o600, survives: "content" }),
+  )
 }

@@ -8,13 +8,12 @@ import { dirname, join } from "node:path"
 import * as v from "valibot"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
-import { reasonOf } from "../../../protocol/result.ts"
 import { readSecret } from "../../host/files/key.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
 import { canAccess } from "../../host/kernel/optional-files.ts"
 import { credentialId } from "../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
-import { failure, usageFailure, valid } from "../../processes/output.ts"
+import { orFail, usageFailure, valid } from "../../processes/output.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { hasText } from "../input.ts"
 import { readOwnWitness } from "./own.ts"
@@ -125,16 +124,14 @@ export function writeSaved(all: readonly SavedWitness[], file: string): void {
     ...{ url, public_key: publicKey },
     ...{ credential, cluster },
   }))
-  try {
+  orFail(`${file}: cannot be written`, () => {
     mkdirSync(dirname(file), { recursive: true })
     // A leftover file would keep its mode.
     rmSync(`${file}.new`, { force: true })
     const text = `${JSON.stringify({ witnesses }, undefined, 2)}\n`
     noteChange(!hasText(file, text))
     replaceFileNow(file, text, { mode: 0o600, survives: "replacement" })
-  } catch (cause) {
-    throw failure(`${file}: cannot be written: ${reasonOf(cause)}`)
-  }
+  })
 }
 
 export function isOperator({ credential }: SavedWitness): boolean {

@@ -5,7 +5,6 @@
 import { existsSync } from "node:fs"
 import { hostname } from "node:os"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
-import type { Result } from "../../../protocol/result.ts"
 import { instant } from "../../../protocol/units.ts"
 import { type NodeKey, readNodeKey } from "../../host/files/key.ts"
 import { loadNative } from "../../host/kernel/native.ts"
@@ -28,7 +27,7 @@ import {
 } from "../../host/witness/own/certificate.ts"
 import { createSecrets, filesIn } from "../../host/witness/own/directory.ts"
 import { findWorkerd } from "../../host/witness/workerd.ts"
-import { failure, print, succeeded, usageFailure, warn } from "../../processes/output.ts"
+import { failure, print, succeeded, usageFailure, valid, warn } from "../../processes/output.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
 import { requireSupportedMachine, storeAddress } from "./own.ts"
 import { readCredentialDigest, readReceiverKeys } from "./secrets.ts"
@@ -118,8 +117,9 @@ export async function servePlain(values: Values<typeof plainOptions>): Promise<n
 }
 
 async function serve(values: Values<typeof serveOptions>): Promise<number> {
-  const listener = orRefuse(parseListener(values.listen), `--listen ${values.listen}: `)
-  const givenUrl = values.url && orRefuse(parsePublicUrl(values.url), `--url ${values.url}: `)
+  // systemd does not start the witness again after invalid input, which needs an operator.
+  const listener = valid(parseListener(values.listen), `--listen ${values.listen}`)
+  const givenUrl = values.url && valid(parsePublicUrl(values.url), `--url ${values.url}`)
   const url = givenUrl || likelyUrl(listener)
   const operatorCertificate = readOperatorCertificate(values, url)
   const settings = { ...settingBindings(values), PUBLIC_URL: url, WORKERS_PLAN: "none" }
@@ -127,7 +127,7 @@ async function serve(values: Values<typeof serveOptions>): Promise<number> {
 
   const stateDirectory = values["state-dir"]
   const lock = succeeded(lockStateDirectory(stateDirectory))
-  for (const warning of orRefuse(createSecrets(stateDirectory))) warn(warning)
+  for (const warning of valid(createSecrets(stateDirectory))) warn(warning)
   const files = filesIn(stateDirectory)
   const keys = readWitnessKeys(files.key, existsSync(files.nextKey) ? files.nextKey : undefined)
   const secrets = secretBindings(keys, files.credential, [files.receiverKey].filter(existsSync))
@@ -160,7 +160,7 @@ function readOperatorCertificate(values: Values<typeof serveOptions>, url: strin
   if (certificate === undefined && certificateKey === undefined) return undefined
   if (certificate === undefined || certificateKey === undefined || !values.url)
     throw usageFailure("your own certificate needs all of --tls-cert, --tls-key and --url")
-  const read = orRefuse(readCertificate({ certificate, certificateKey }))
+  const read = valid(readCertificate({ certificate, certificateKey }))
   const fault = faultOf(read.leaf, hostOf(url))
   if (fault !== undefined) warn(`${certificate}: the certificate ${fault}, so nodes will refuse it`)
   return read
@@ -170,8 +170,8 @@ function readOperatorCertificate(values: Values<typeof serveOptions>, url: strin
 type WitnessKeys = readonly [NodeKey] | readonly [NodeKey, NodeKey]
 
 function readWitnessKeys(file: string, nextFile: string | undefined): WitnessKeys {
-  const key = orRefuse(readNodeKey(file))
-  return nextFile === undefined ? [key] : [key, orRefuse(readNodeKey(nextFile))]
+  const key = valid(readNodeKey(file))
+  return nextFile === undefined ? [key] : [key, valid(readNodeKey(nextFile))]
 }
 
 function secretBindings(
@@ -203,10 +203,4 @@ function originOf(text: string): string {
   if (origin === undefined || ![origin, `${origin}/`].includes(text))
     throw usageFailure(`--allow-origin ${text}: expected an origin, for example https://status.example.com`)
   return origin
-}
-
-/** For problems that need an operator. systemd does not start the witness again after them. */
-function orRefuse<Value>(result: Result<Value, string>, prefix = ""): Value {
-  if (result.kind === "error") throw usageFailure(prefix + result.error)
-  return result.value
 }

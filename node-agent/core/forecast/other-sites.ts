@@ -16,6 +16,7 @@ import {
   takeoversOfTicket,
   witnessPathAt,
 } from "../ticket/reports/standby-reports.ts"
+import { otherSitesOf } from "../ticket/set-voters.ts"
 import { doubted, type Impact, type SiteSnapshot, stops, type Trouble } from "./impact.ts"
 import { type FailoverReason, reported } from "./reasons.ts"
 
@@ -95,8 +96,6 @@ export function standingAt(
   return members.length === 0 ? "minority" : viewStanding(config, site, members).kind
 }
 
-export function otherSites({ config, self }: ServiceState, { ticket }: ServiceConfig): readonly SiteId[] {
-  return (config.tickets.find(({ name }) => name === ticket)?.sites ?? []).filter(
-    (site) => site !== self.site,
-  )
+export function otherSites(node: ServiceState, { ticket }: ServiceConfig): readonly SiteId[] {
+  return otherSitesOf(node, ticket)
 }

@@ -55,11 +55,9 @@ export async function callWitness(api: WitnessAccess, call: ApiCall): Promise<Re
   if (answer.kind === "error") return answer
   const { url, status, isOk, text } = answer.value
   if (!isOk) return err(refusalOf(status, text))
-  try {
-    return ok(JSON.parse(text))
-  } catch {
-    return err(`${url}: expected JSON from the witness, found ${text.trim().slice(0, 100)}`)
-  }
+  const value = parseJson(text)
+  if (value !== undefined) return ok(value)
+  return err(`${url}: expected JSON from the witness, found ${text.trim().slice(0, 100)}`)
 }
 
 /** Like `callWitness`, for a command that uses fields of the response. */

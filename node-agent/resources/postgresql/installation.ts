@@ -1,6 +1,7 @@
 /** Finds the binaries, configuration and log for a data directory, in the layouts of Debian and RHEL. */
-import { existsSync, readdirSync, realpathSync } from "node:fs"
+import { existsSync, realpathSync } from "node:fs"
 import { dirname, join, resolve } from "node:path"
+import { entriesOf } from "./data/layout.ts"
 import type { PostgresqlResource } from "./description.ts"
 import { readOwned } from "./owner.ts"
 
@@ -82,12 +83,12 @@ export function automaticStart(
 /** Reads the units' files, because `config check` and the agent must not depend on a running systemd. */
 function enabledUnitsOf(data: string, { units }: Places): readonly string[] {
   const wanted = join(units, "multi-user.target.wants")
-  return foldersOf(wanted).filter((unit) => {
+  return entriesOf(wanted).filter((unit) => {
     if (!/^postgres.*\.service$/.test(unit)) return false
     const own = join(units, unit)
     // A masked unit is a link to /dev/null.
     if (realPath(own) === "/dev/null") return false
-    const dropIns = foldersOf(`${own}.d`).filter((name) => name.endsWith(".conf"))
+    const dropIns = entriesOf(`${own}.d`).filter((name) => name.endsWith(".conf"))
     const files = [
       existsSync(own) ? own : join(wanted, unit),
       ...dropIns.toSorted().map((name) => join(`${own}.d`, name)),
@@ -104,8 +105,8 @@ interface Binaries {
 }
 
 function binariesIn({ programs, system }: Places): readonly Binaries[] {
-  const debian = foldersOf(programs).map((version) => ({ version, folder: join(programs, version, "bin") }))
-  const rhel = foldersOf(system).flatMap((name) => {
+  const debian = entriesOf(programs).map((version) => ({ version, folder: join(programs, version, "bin") }))
+  const rhel = entriesOf(system).flatMap((name) => {
     const [, version] = /^pgsql-(\d+)$/.exec(name) ?? []
     return version === undefined ? [] : [{ version, folder: join(system, name, "bin") }]
   })
@@ -124,7 +125,7 @@ function withVersion(folder: string): readonly Binaries[] {
 /** The name of the Debian cluster (pg_lsclusters) that uses this data directory. */
 function clusterOf(data: string, version: string, places: Places): string | undefined {
   if (existsSync(join(data, "postgresql.conf"))) return undefined
-  return foldersOf(join(places.configurations, version)).find((name) => {
+  return entriesOf(join(places.configurations, version)).find((name) => {
     const named = dataOf(join(places.configurations, version, name))
     return named !== undefined && realPath(named) === realPath(data)
   })
@@ -132,8 +133,8 @@ function clusterOf(data: string, version: string, places: Places): string | unde
 
 /** The data directories of all Debian clusters on this machine. */
 export function knownData(places = usualPlaces): readonly string[] {
-  return foldersOf(places.configurations).flatMap((version) =>
-    foldersOf(join(places.configurations, version)).flatMap(
+  return entriesOf(places.configurations).flatMap((version) =>
+    entriesOf(join(places.configurations, version)).flatMap(
       (name) => dataOf(join(places.configurations, version, name)) ?? [],
     ),
   )
@@ -166,8 +167,4 @@ function dataIncludedFrom(file: string, depth: number): readonly string[] {
 
 function realPath(path: string): string {
   return existsSync(path) ? realpathSync(path) : resolve(path)
-}
-
-function foldersOf(path: string): readonly string[] {
-  return existsSync(path) ? readdirSync(path) : []
 }

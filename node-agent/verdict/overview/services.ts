@@ -8,7 +8,7 @@ import { serviceName } from "../../../protocol/units.ts"
 import type { FailureForecast, Whereabouts } from "../../../protocol/verdict.ts"
 import type { ServiceRow, Successor } from "../../../worker/dashboard/overview.ts"
 import type { Hypothesis } from "../../core/service/plan/hypothesis.ts"
-import type { NodeStatus } from "../../core/status.ts"
+import type { NodeStatus, ServiceEntry } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { moveTargets, switchingOver } from "../../preview/moves.ts"
 import { modelOfStatus } from "../../preview/site-model.ts"
@@ -20,8 +20,6 @@ import { idleAtHolder } from "../whereabouts.ts"
 import { deferredWords, isStopDeferred, shownReason } from "../words.ts"
 import { answerFor, forecastOf, standbyAnswers } from "./losses.ts"
 import { atMost } from "./words.ts"
-
-type Service = NodeStatus["services"][number]
 
 export function serviceRows(
   answer: StatusAnswer,
@@ -76,7 +74,7 @@ function kindsOf(resources: readonly ResourceConfig[]): readonly string[] {
   return [...new Set(others.map(({ kind }) => kind))]
 }
 
-function isStoppedByHand({ reason_code: code, maintenance, owner, expected }: Service): boolean {
+function isStoppedByHand({ reason_code: code, maintenance, owner, expected }: ServiceEntry): boolean {
   return (
     owner === undefined &&
     (code === "stopped-by-operator" || code === "manual" || (maintenance && expected === false))
@@ -84,7 +82,7 @@ function isStoppedByHand({ reason_code: code, maintenance, owner, expected }: Se
 }
 
 function placeOf(
-  { state, owner, replicas = [], at_holder, expected, reason_code, reason_nodes = [] }: Service,
+  { state, owner, replicas = [], at_holder, expected, reason_code, reason_nodes = [] }: ServiceEntry,
   { runs, site }: Whereabouts,
   { status, verdict }: { readonly status: NodeStatus; readonly verdict: Verdict },
 ): Pick<ServiceRow, "state" | "owner" | "site"> {
@@ -114,7 +112,7 @@ function placeOf(
 }
 
 /** What the verdict does not tell already. */
-function remarksOf(service: Service, state: string, verdict: Verdict): readonly string[] {
+function remarksOf(service: ServiceEntry, state: string, verdict: Verdict): readonly string[] {
   const { kind } = verdict
   const { failures, migration_threshold, preferred, site_loss, at_holder, reason_code } = service
   const reason =
@@ -152,7 +150,7 @@ function checkRemarks(service: string, status: NodeStatus, { kind }: Verdict): r
 
 /** After the loss of its node, and after that of its site. */
 function successorsOf(
-  { name, owner }: Service,
+  { name, owner }: ServiceEntry,
   forecast: readonly FailureForecast[],
   { node: { site: own } }: NodeStatus,
 ): readonly Successor[] {
@@ -184,7 +182,7 @@ function standbyOf(
 
 /** The successor comes first. */
 function targetsOf(
-  { name, state }: Service,
+  { name, state }: ServiceEntry,
   model: Hypothesis,
   successors: readonly Successor[],
 ): NonNullable<ServiceRow["controls"]>["targets"] {

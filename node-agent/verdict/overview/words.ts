@@ -1,10 +1,11 @@
 /** Short phrases for the overview. */
+
+import { inWords } from "../../../protocol/wording.ts"
 import { duration } from "../words.ts"
 
 /** `web and db`, or `5 services` if the names would be too many. */
-export function named(names: readonly string[], plural = "services", joint = "and"): string {
-  if (names.length > 3) return `${names.length} ${plural}`
-  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} ${joint} ${names.at(-1)}`
+export function named(names: readonly string[], plural = "services"): string {
+  return names.length > 3 ? `${names.length} ${plural}` : inWords(names)
 }
 
 /** `web stops`, `web and db stop`. */

@@ -5,7 +5,7 @@
 
 import { bounds } from "../bounds.ts"
 import { describe } from "../errors.ts"
-import { type Draft, timingKeys } from "../keys.ts"
+import { type Draft, type NodeDraft, type ServiceDraft, timingKeys } from "../keys.ts"
 import { endsWithGate, type Kinds, kindNamedBy, kindsWhere } from "../kind.ts"
 import { keysFor } from "../lookup.ts"
 import { fastProfile, predefinedTimings } from "../profiles.ts"
@@ -21,8 +21,6 @@ import { sparesOf } from "./spare-checks.ts"
 import { brokenTimingRules, passTooShort, timingsFrom } from "./timings.ts"
 
 type SiteDraft = Draft["sites"][number]
-type NodeDraft = Draft["nodes"][number]
-type ServiceDraft = Draft["services"][number]
 
 export function checkDraft(draft: Draft, kinds: Kinds): void {
   checkUnique(draft)

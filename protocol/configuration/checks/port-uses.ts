@@ -1,13 +1,11 @@
 /** A gated port or a health port has one use on each node (SPEC C24). */
 import { dotted } from "../errors.ts"
-import type { Draft } from "../keys.ts"
+import type { Draft, NodeDraft } from "../keys.ts"
 import { type Kinds, kindNamedBy } from "../kind.ts"
 import { discoveryPort, invitePort, metricsPort, type ServicePort } from "../ports.ts"
 import { refuse, type Table } from "../schema.ts"
 import { appliesTo } from "../scope.ts"
 import { nodesOfService } from "./scopes.ts"
-
-type NodeDraft = Draft["nodes"][number]
 
 interface Use extends ServicePort {
   readonly table: Table

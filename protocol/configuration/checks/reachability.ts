@@ -5,13 +5,11 @@
 import { addressFamily, formatUdpAddress, isWildcard } from "../address.ts"
 import type { UdpAddress } from "../cluster.ts"
 import { type ConfigPath, dotted } from "../errors.ts"
-import type { Draft } from "../keys.ts"
+import type { Draft, NodeDraft } from "../keys.ts"
 import { defaults } from "../profiles.ts"
 import { has, refuse, type Table } from "../schema.ts"
 import { namesOf, refuseRepeated } from "./references.ts"
 import { checkSpares, networksOf } from "./spare-checks.ts"
-
-type NodeDraft = Draft["nodes"][number]
 
 /** An address and its location in the file. */
 interface Placed {

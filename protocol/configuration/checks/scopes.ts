@@ -1,11 +1,10 @@
 /** Rules for resources with `sites` or `nodes` (SPEC C23), and for values that resources may not share. */
-import type { Draft } from "../keys.ts"
+import type { Draft, ServiceDraft } from "../keys.ts"
 import { endsWithGate, isPointer, type Kinds, kindNamedBy } from "../kind.ts"
 import { has, refuse } from "../schema.ts"
 import { appliesTo } from "../scope.ts"
 import { namesOf, nodesOfTicket, refuseRepeated } from "./references.ts"
 
-type ServiceDraft = Draft["services"][number]
 type ResourceDraft = ServiceDraft["resources"][number]
 
 export function checkScopes(draft: Draft, service: ServiceDraft, kinds: Kinds): void {

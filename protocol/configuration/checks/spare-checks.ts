@@ -1,12 +1,10 @@
 /** Consistency checks for the spare links of a site (SPEC SL1): which nodes they connect, and how. */
 import type { SpareLink } from "../cluster.ts"
 import { dotted } from "../errors.ts"
-import type { Draft } from "../keys.ts"
+import type { NodeDraft } from "../keys.ts"
 import { refuse } from "../schema.ts"
 import { diskSlots, formatSpareLink, isSpareText } from "../spare-links.ts"
 import { refuseRepeated } from "./references.ts"
-
-type NodeDraft = Draft["nodes"][number]
 
 /** A spare link and its location in the file. */
 interface PlacedSpare {

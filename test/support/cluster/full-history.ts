@@ -1,6 +1,6 @@
 /** SQL that gives a cluster at the witness the largest history that it keeps: one past node failure after another. */
 import { wallTime } from "../../../protocol/units.ts"
-import type { Incident } from "../../../worker/alerts/incidents.ts"
+import type { Incident } from "../../../worker/alerts/incident.ts"
 import type { Notification } from "../../../worker/alerts/notification.ts"
 
 /** As in docs/limits.md. */

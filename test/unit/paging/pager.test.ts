@@ -17,8 +17,7 @@ import {
   withReceivers,
 } from "../../../node-agent/paging/pager.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
-import { incidentId } from "../../../worker/alerts/identity.ts"
-import type { PlacedEvent } from "../../../worker/alerts/incidents.ts"
+import { incidentId, type PlacedEvent } from "../../../worker/alerts/incident.ts"
 import type { Outcome } from "../../../worker/alerts/notification.ts"
 import { undeliveredMs } from "../../../worker/alerts/outbox/failures.ts"
 import type { QueuedNotification } from "../../../worker/alerts/outbox/state.ts"

@@ -8,7 +8,7 @@
  */
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import type { PlacedEvent } from "../incidents.ts"
+import type { PlacedEvent } from "../incident.ts"
 import { newEvent } from "../new-event.ts"
 import { freshLimit, receiverHealthOf } from "../rate-limit.ts"
 import type { Receiver } from "../receivers/receiver.ts"

@@ -4,7 +4,7 @@
  */
 import type { WallTime } from "../../../protocol/units.ts"
 import type { Group } from "../groups.ts"
-import type { PlacedEvent } from "../incidents.ts"
+import type { PlacedEvent } from "../incident.ts"
 import type { Notification, RequestContext } from "../notification.ts"
 import { freshLimit, type RateLimit } from "../rate-limit.ts"
 

@@ -8,6 +8,7 @@
 import * as v from "valibot"
 import { oneLine } from "../../../protocol/printable.ts"
 import { millis, type WallTime, wallTime } from "../../../protocol/units.ts"
+import { upperFirst } from "../../../protocol/wording.ts"
 import type { Notification, NotifiedIncident, RequestContext } from "../notification.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { fitting, headline, isoTime, truncated } from "../text.ts"
@@ -93,6 +94,6 @@ function textsOf(texts: Readonly<Record<string, string | undefined>>, max: numbe
 function pascalCase(kind: string): string {
   return kind
     .split(/[^A-Za-z0-9]+/)
-    .map((word) => word.charAt(0).toUpperCase() + word.slice(1))
+    .map(upperFirst)
     .join("")
 }

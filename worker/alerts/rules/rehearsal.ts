@@ -8,7 +8,7 @@ import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { type Evidence, isOutdatedBy, noEvidence } from "../evidence.ts"
 import type { RoutingContext } from "../groups.ts"
-import type { PlacedEvent } from "../incidents.ts"
+import type { PlacedEvent } from "../incident.ts"
 import type { Notification } from "../notification.ts"
 import { type AlertState, advance, nextAdvance, noAlerts } from "../router.ts"
 

@@ -4,7 +4,7 @@ import type { EventKind } from "../../../protocol/events/catalogue.ts"
 import { receiverIn } from "../../../protocol/events/recorded.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import type { Incident } from "../incidents.ts"
+import type { Incident } from "../incident.ts"
 import { matchesAll } from "./matchers.ts"
 import { type AlertRules, defaultTimings } from "./rules.ts"
 

@@ -12,7 +12,7 @@ import {
   startsPerRequest,
 } from "../../../protocol/proof-sheet/workers-plan.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
-import type { PlacedEvent } from "../../alerts/incidents.ts"
+import type { PlacedEvent } from "../../alerts/incident.ts"
 import { newEvent } from "../../alerts/new-event.ts"
 import type { Plan } from "../../common/plan.ts"
 import type { Quota } from "../../dashboard/pages/clusters.ts"

@@ -12,7 +12,7 @@ import {
 } from "../../../protocol/events/queue.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import { isFlapping } from "../../alerts/flapping.ts"
-import { type Incident, type PlacedEvent, symptomOf } from "../../alerts/incidents.ts"
+import { type Incident, type PlacedEvent, symptomOf } from "../../alerts/incident.ts"
 import { subjectOf } from "../../alerts/new-incident.ts"
 import type { BudgetShedding } from "./budget.ts"
 

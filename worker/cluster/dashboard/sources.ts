@@ -1,6 +1,7 @@
 /** Which of the sites' reports describe the present, and which of them speak for the cluster. Pure. */
 import { conditions } from "../../../protocol/losses.ts"
 import type { ReportedOverview } from "../../../protocol/witness/reported-overview.ts"
+import { firstFew, inWords } from "../../../protocol/wording.ts"
 import type { Described, DescribedIncident, DescribedReport } from "./described.ts"
 
 export interface Source {
@@ -78,6 +79,5 @@ export function hasIncident({ incidents }: Sources, subject: string, kind?: stri
 
 /** `a`, `a and b`, `a, b and c`, or `a, b and 5 more`. */
 export function enumerated(names: readonly string[]): string {
-  const shown = names.length > 3 ? [...names.slice(0, 2), `${names.length - 2} more`] : names
-  return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`
+  return names.length > 3 ? firstFew(names, 2) : inWords(names)
 }

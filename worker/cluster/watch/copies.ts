@@ -2,7 +2,7 @@
 
 import type { EventKind } from "../../../protocol/events/catalogue.ts"
 import type { NodeId, WallTime } from "../../../protocol/units.ts"
-import type { PlacedEvent } from "../../alerts/incidents.ts"
+import type { PlacedEvent } from "../../alerts/incident.ts"
 import { newEvent } from "../../alerts/new-event.ts"
 import { nameOfNode } from "../../alerts/places.ts"
 import { siteOf, type WitnessConfiguration } from "../../arbiter/configuration.ts"

@@ -9,7 +9,7 @@
 import type { EventKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import type { PlacedEvent } from "../../alerts/incidents.ts"
+import type { PlacedEvent } from "../../alerts/incident.ts"
 import { newEvent } from "../../alerts/new-event.ts"
 import type { Scope } from "../../common/scopes.ts"
 

@@ -2,7 +2,7 @@
 import type { Epoch, WallTime } from "../../../protocol/units.ts"
 import type { LeaseHolder } from "../../../protocol/witness/lease.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
-import type { PlacedEvent } from "../../alerts/incidents.ts"
+import type { PlacedEvent } from "../../alerts/incident.ts"
 import { newEvent } from "../../alerts/new-event.ts"
 import { isRolledBack } from "../../arbiter/admission.ts"
 import type { Restore } from "../../arbiter/restore.ts"

@@ -6,7 +6,7 @@
 import { interruptions } from "../../../protocol/events/interruptions.ts"
 import type { Epoch, NodeId, WallTime } from "../../../protocol/units.ts"
 import type { ServiceReport, Summary } from "../../../protocol/witness/summaries.ts"
-import type { PlacedEvent } from "../../alerts/incidents.ts"
+import type { PlacedEvent } from "../../alerts/incident.ts"
 import { newEvent } from "../../alerts/new-event.ts"
 
 export interface ServiceWatch {

@@ -22,7 +22,7 @@ import {
   type WallTime,
 } from "../../../protocol/units.ts"
 import type { PeerState, Summary } from "../../../protocol/witness/summaries.ts"
-import type { PlacedEvent } from "../../alerts/incidents.ts"
+import type { PlacedEvent } from "../../alerts/incident.ts"
 import { newEvent } from "../../alerts/new-event.ts"
 import { nameOfNode } from "../../alerts/places.ts"
 import { siteOf, type WitnessConfiguration } from "../../arbiter/configuration.ts"

@@ -1,5 +1,5 @@
 /** The table of services. A column that would be empty is left out. */
-import { type Child, type Element, h } from "../element.ts"
+import { type Child, type Element, h, soft } from "../element.ts"
 import type { ServiceRow } from "../overview.ts"
 import { badge, button, menu, tag } from "../pages/parts.ts"
 import { time } from "../time.ts"
@@ -50,8 +50,6 @@ export function servicesTable(scene: DiagramInput): Element {
   )
   return h("table", { class: "services" }, h("thead", null, header), h("tbody", null, ...rows))
 }
-
-const soft = (text: string): Element => h("span", { class: "soft" }, text)
 
 function list(items: readonly Element[]): Child {
   return items.length === 0 ? undefined : h("div", { class: "several" }, ...items)

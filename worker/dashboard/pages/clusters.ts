@@ -1,7 +1,7 @@
 /** All clusters of a witness, worst first, and the account's quota. */
 import { type Condition, conditions } from "../../../protocol/losses.ts"
 import { classes, conditionLooks } from "../diagram/looks.ts"
-import { type Child, type Element, h } from "../element.ts"
+import { type Child, type Element, h, soft } from "../element.ts"
 import { icon } from "../icons.ts"
 import { time } from "../time.ts"
 import { agoText, durationText, sinceText } from "../words.ts"
@@ -205,8 +205,6 @@ function table(rows: readonly ClusterRow[], now: number): readonly Element[] {
     ),
   ]
 }
-
-const soft = (text: string): Element => h("span", { class: "soft" }, text)
 
 function row(cluster: ClusterRow, hasShares: boolean, now: number): Element {
   const { name, confirmedAt, isOutdated, share } = cluster

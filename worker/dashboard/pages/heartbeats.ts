@@ -1,6 +1,6 @@
 /** The links of this node, worst first, its paths to other sites and the witness, and the link controls. */
 import { lineBadge } from "../diagram/lines.ts"
-import { type Child, type Element, h } from "../element.ts"
+import { type Child, type Element, h, soft } from "../element.ts"
 import type { Line, LinkRow, Overview } from "../overview.ts"
 import { countText, milliseconds, percent } from "../words.ts"
 import { badge, button, empty, field, heading, type Look, note, type Row, section, table } from "./parts.ts"
@@ -88,8 +88,6 @@ function linkTables(links: readonly Link[], troubled: number): readonly Child[] 
     note("Links between two other nodes are not measured here. Open the dashboard on one of them."),
   ]
 }
-
-const soft = (text: string): Element => h("span", { class: "soft" }, text)
 
 /** Without a round trip there are no samples, and the figures of a link that is down are old. */
 const isMeasured = ({ state, rttMs }: LinkRow): boolean => state !== "down" && rttMs !== undefined

@@ -1,4 +1,6 @@
 /** The alert rules in words: who is notified of what, and when. */
+
+import { upperFirst } from "../../../protocol/wording.ts"
 import { type Child, type Element, h } from "../element.ts"
 import { durationText } from "../words.ts"
 import { badge, empty, facts, heading, matchers, note, section, table, withCode } from "./parts.ts"
@@ -160,7 +162,7 @@ function routeRow(route: ShownRoute): readonly Child[] {
 function timeRow({ name, days, from, to, zone }: ShownTime): readonly Child[] {
   const clock = (minutes: number): string =>
     [Math.floor(minutes / 60), minutes % 60].map((part) => String(part).padStart(2, "0")).join(":")
-  const named = days.map((day) => day.charAt(0).toUpperCase() + day.slice(1))
+  const named = days.map(upperFirst)
   return [
     name,
     new Set(days).size === 7 ? "Every day" : named.join(", ") || "Never",

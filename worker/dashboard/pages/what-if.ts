@@ -1,4 +1,6 @@
 /** The overview's diagram, in which parts can be clicked away, and what the simulator makes of that. */
+
+import { inWords } from "../../../protocol/wording.ts"
 import { diagram } from "../diagram/diagram.ts"
 import { classes, type Shown, shown } from "../diagram/looks.ts"
 import type { Part, Picked } from "../diagram/scene.ts"
@@ -136,13 +138,11 @@ function sentenceOf(fates: readonly SimulatedService[]): string {
   }
   const clauses = groups.flatMap((same) => {
     const names = same.map(({ service }) => service)
-    const subject = names.length > namedMax ? `${names.length} services` : listed(names)
+    const subject = names.length > namedMax ? `${names.length} services` : inWords(names)
     return same.slice(0, 1).map((fate) => `${subject} ${predicateOf(fate, names.length > 1)}`)
   })
   return `${clauses.join("; ")}.`
 }
-
-const listed = (names: readonly string[]): string => names.join(", ").replace(/, (?!.*, )/, " and ")
 
 function predicateOf({ kind, to, time }: SimulatedService, isPlural: boolean): string {
   const s = isPlural ? "" : "s"

@@ -1,4 +1,6 @@
 /** Episodes in words, for the timeline and for `quorumbeat report`. */
+
+import { upperFirst } from "../../../protocol/wording.ts"
 import type { Absence, Cause } from "./absences.ts"
 import type { Episode } from "./episodes.ts"
 
@@ -151,7 +153,7 @@ function counted(count: number, noun: string): string {
 }
 
 function sentence(text: string): string {
-  return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`
+  return `${upperFirst(text)}.`
 }
 
 /** `period` completes "in", as in `24 hours`. `isComplete`: the state of each service is known throughout. */

@@ -61,12 +61,12 @@ mandate_ttl_ms = ${mandate}      # with the relaxed profile: 6000
 wan_silent_ms = ${silent}
 voice_ttl_ms = ${voice}`
 
-function virtualIp(name: string, address: string, device?: string): string {
+function virtualIp(name: string, address: string): string {
   return `# A service runs on one node at a time. This one is a virtual IP for clients.
 [[service]]
 name = ${inline(name)}
 
-${ipTable("address", address, device)}`
+${ipTable("address", address, undefined)}`
 }
 
 export function ipTable(name: string, address: string, device: string | undefined): string {

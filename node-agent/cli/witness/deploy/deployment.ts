@@ -6,11 +6,10 @@
 import { randomBytes } from "node:crypto"
 import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
-import { reasonOf } from "../../../../protocol/result.ts"
 import { createCredential, createNodeKey, readNodeKey } from "../../../host/files/key.ts"
 import { takeLock } from "../../../host/files/lock.ts"
 import { replaceFileNow } from "../../../host/files/replace.ts"
-import { failure, succeeded } from "../../../processes/output.ts"
+import { failure, orFail, succeeded } from "../../../processes/output.ts"
 import { readSecretInput } from "../../input.ts"
 import { userFile } from "../saved.ts"
 
@@ -105,9 +104,5 @@ export class Deployment {
 }
 
 function writing(path: string, write: () => void): void {
-  try {
-    write()
-  } catch (cause) {
-    throw failure(`${path}: cannot be written: ${reasonOf(cause)}`)
-  }
+  orFail(`${path}: cannot be written`, write)
 }

@@ -17,8 +17,6 @@ export function partsOf(data: string): readonly string[] {
 }
 
 export interface Tablespace {
-  /** Its name in `pg_tblspc`. */
-  readonly oid: string
   /** Servers of other major versions may have their own subdirectories there. */
   readonly location: string
 }
@@ -27,7 +25,7 @@ export function tablespacesOf(data: string): readonly Tablespace[] {
   const folder = join(data, "pg_tblspc")
   return entriesOf(folder).flatMap((oid) => {
     const location = targetOf(join(folder, oid))
-    return location === undefined ? [] : [{ oid, location }]
+    return location === undefined ? [] : [{ location }]
   })
 }
 

@@ -4,6 +4,7 @@
  */
 import { join } from "node:path"
 import { isSameData } from "../../../../protocol/canonical.ts"
+import { firstFew } from "../../../../protocol/wording.ts"
 import { settingsRejected } from "../../../core/step/replica.ts"
 import { failureOf } from "../../resource.ts"
 import { parsedSettings } from "../adoption/server-settings.ts"
@@ -158,6 +159,5 @@ async function rejectedOf(
 
 /** A note has limited room. */
 export function listed(names: readonly string[]): string {
-  const shown = names.toSorted().slice(0, 6)
-  return shown.join(", ") + (names.length > shown.length ? ` and ${names.length - shown.length} more` : "")
+  return firstFew(names.toSorted(), 6)
 }

@@ -1,4 +1,6 @@
 /** Lists and drops the replication slots of a server, in all supported versions. Pure. */
+
+import { firstFew } from "../../../../protocol/wording.ts"
 import { literal, type Rows } from "../session.ts"
 
 export interface Slot {
@@ -56,7 +58,6 @@ const listedMax = 3
 
 /** For example "slots a, b, c and 2 more". */
 export function listed(slots: readonly Pick<Slot, "name">[]): string {
-  const names = slots.slice(0, listedMax).map(({ name }) => name)
-  const more = slots.length > listedMax ? ` and ${slots.length - listedMax} more` : ""
-  return `${slots.length === 1 ? "slot" : "slots"} ${names.join(", ")}${more}`
+  const names = slots.map(({ name }) => name)
+  return `${slots.length === 1 ? "slot" : "slots"} ${firstFew(names, listedMax)}`
 }

@@ -8,7 +8,7 @@ import type { NodeStatus } from "../../../../node-agent/core/status.ts"
 import { checkedLookup, DirectPages } from "../../../../node-agent/host/control/direct-pages.ts"
 import { wallNow } from "../../../../node-agent/host/kernel/clock.ts"
 import { nodeId, siteId } from "../../../../protocol/units.ts"
-import { incidentId } from "../../../../worker/alerts/identity.ts"
+import { incidentId } from "../../../../worker/alerts/incident.ts"
 import { clusterConfig, eventually, temporaryDirectory } from "../fixtures.ts"
 
 const secret = `whsec_${Buffer.alloc(32, 7).toString("base64")}`

@@ -3,7 +3,7 @@
 import { type WallTime, wallTime } from "../../../../protocol/units.ts"
 import type { ReportedEvent } from "../../../../protocol/witness/summaries.ts"
 import type { RoutingContext } from "../../../../worker/alerts/groups.ts"
-import type { Incident, Signal } from "../../../../worker/alerts/incidents.ts"
+import type { Incident, Signal } from "../../../../worker/alerts/incident.ts"
 import type { Notification } from "../../../../worker/alerts/notification.ts"
 import {
   type Advanced,

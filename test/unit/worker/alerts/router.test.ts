@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
 import { noEvidence } from "../../../../worker/alerts/evidence.ts"
-import { incidentId } from "../../../../worker/alerts/identity.ts"
+import { incidentId } from "../../../../worker/alerts/incident.ts"
 import { acknowledged, resolvedBy } from "../../../../worker/alerts/incidents.ts"
 import { recheckGroups, reroute, withIncident } from "../../../../worker/alerts/router.ts"
 import { rehearse } from "../../../../worker/alerts/rules/rehearsal.ts"

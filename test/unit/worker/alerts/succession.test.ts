@@ -1,6 +1,7 @@
 /** Which incidents page: those that follow a notification, and those that an operator has caused. */
 import { describe, expect, it } from "vitest"
-import { acknowledged, type Signal } from "../../../../worker/alerts/incidents.ts"
+import type { Signal } from "../../../../worker/alerts/incident.ts"
+import { acknowledged } from "../../../../worker/alerts/incidents.ts"
 import type { Notification } from "../../../../worker/alerts/notification.ts"
 import { withIncident } from "../../../../worker/alerts/router.ts"
 import { detailOf, headline } from "../../../../worker/alerts/text.ts"
