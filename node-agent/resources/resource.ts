@@ -104,6 +104,8 @@ export interface MachineCheck {
   readonly problems: readonly string[]
   /** Problems that may occur later. */
   readonly warnings: readonly string[]
+  /** Those of `warnings` for which `service add` refuses a new service. */
+  readonly dangers?: readonly string[]
   /** What the agent would change: something that exists already, or a default of the file. */
   readonly changes?: readonly string[]
   /** One of `problems`, which `systemctl disable` solves. */

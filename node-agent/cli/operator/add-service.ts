@@ -98,6 +98,7 @@ async function add(name: string, asked: AddOptions): Promise<number> {
     readPlan(withService(rest, parts, active.version + 1, active.timings.lease), name)
   const check = async (plan: Plan): Promise<readonly NodeFindings[]> => {
     const found = await preflight({ active, ...plan, also: [name] }, runtimeDirectory)
+    if (existing === undefined && !asked.force) refuseDangers(name, found)
     if (existing !== undefined || asked.force || unableNodes(found, [name]).length === 0) return found
     // A node whose own address was given finds no network for it, which would be the wrong reason.
     await refuseUsedAddresses(active, plan.next, runtimeDirectory)
@@ -256,6 +257,12 @@ function withTimeouts(
     }
   })
   return { ...parts, resources }
+}
+
+function refuseDangers(name: string, findings: readonly NodeFindings[]): void {
+  const found = findings.flatMap(({ answer }) => (answer.kind === "ok" ? answer.value : []))
+  const danger = found.find(({ isDanger }) => isDanger)
+  if (danger) throw new CommandFailure(exitStatus.failed, `${name} was not added, because ${danger.text}`)
 }
 
 /** Two services with one unit would stop it for each other. */

@@ -25,6 +25,8 @@ export const inabilities = [
   "captures-route",
   /** Strict reverse path filtering drops the packets that clients send to a virtual IP. */
   "rp-filter",
+  /** A unit pulls in a mount that no stop unmounts. Only an impairment has this cause (SPEC SU8). */
+  "unmanaged-mount",
   /** A command, a resource agent or a unit is missing or cannot be run. */
   "no-program",
   /** A service outside the cluster that a resource needs, such as a DNS server, is unreachable or refuses. */
@@ -56,7 +58,7 @@ export interface ExpectedObstacle extends Obstacle {
   readonly isUncertain?: true | undefined
   /** The service runs despite it (SPEC G8.9). It is also uncertain, so that no release acts on it. */
   readonly isImpairment?: true | undefined
-  /** A monitor passes although the service was stopped here (SPEC S35.5). */
+  /** A monitor passes, or a daemon remains, although the service was stopped here (SPEC S35.3, S35.5). */
   readonly mayRun?: true | undefined
 }
 

@@ -13,7 +13,7 @@ import {
   unitNames,
   unitsOf,
 } from "./group.ts"
-import { listed, type Systemctl, showUnits, type Unit } from "./systemctl.ts"
+import { listed, milliseconds, type Systemctl, showUnits, type Unit } from "./systemctl.ts"
 
 type Checked = Pick<SystemdResource, "unit" | "startTimeout" | "stopTimeout">
 
@@ -39,7 +39,12 @@ export async function checkUnit(
   const problem = `${unit} is enabled: systemd would start it at boot without asking the cluster; run \`systemctl disable ${unit}\``
   const isEnabled = main.UnitFileState === "enabled" && main.Id === unit
   const [slowStart, slowStop] = [slowStartOf(config, group), slowStopOf(config, group)]
+  const dangers = (await unmanagedMounts(run, group, resources)).map(
+    (mount) =>
+      `${unit} pulls in ${mount}, which stays mounted on the old node after a move; make it an earlier resource of the service (--unit ${mount} --unit ${unit})`,
+  )
   const warnings = [
+    ...dangers,
     ...(main.Id === unit
       ? []
       : [`${unit} is an alias, which \`systemctl disable\` may remove; name ${main.Id} instead`]),
@@ -55,6 +60,7 @@ export async function checkUnit(
   return {
     problems: [...(isEnabled ? [problem] : []), ...problemsOf(main)],
     warnings,
+    ...(dangers.length > 0 && { dangers }),
     ...(isEnabled && { enabled: { unit, problem } }),
     ...(slowStart && { slowStart }),
     ...(slowStop && { slowStop }),
@@ -100,6 +106,30 @@ async function leftRunning(
         `${main.Id} starts ${each.Id}, which keeps running on the old node after a move; if it must not, give it PartOf=${main.Id}`,
       )
   return warnings
+}
+
+/** systemd adds these by itself, or they are interfaces of the kernel. */
+const systemMount = /^(-|tmp|(proc|sys|dev)-.*|.*rpc_pipefs)\.mount$/
+/** Network and cluster file systems, which several nodes may mount at once. */
+const sharedType =
+  /^(fuse\.)?(nfs4?|cifs|smb3|ceph(-fuse)?|glusterfs|gfs2|ocfs2|lustre|gpfs|beegfs|afs|9p|virtiofs|sshfs|davfs|s3fs|rclone)$/
+
+/** The mounts that a start of the group makes, and that nothing unmounts (SPEC SU8). */
+export async function unmanagedMounts(
+  run: Systemctl,
+  group: UnitGroup,
+  resources: readonly ResourceConfig[],
+): Promise<readonly string[]> {
+  const managed = [...unitNames(resources), ...unitsOf(group).map(({ Id }) => Id)]
+  const isOther = (id: string): boolean => !managed.includes(id)
+  const names = pulledInBy(unitsOf(group)).filter((id) => id.endsWith(".mount") && !systemMount.test(id))
+  const found: string[] = []
+  for (const mount of await showUnits(run, names.filter(isOther))) {
+    if (mount.LoadState !== "loaded" || sharedType.test(mount.Type)) continue
+    const starters = await showUnits(run, listed([mount], "WantedBy", "RequiredBy").filter(isOther))
+    if (!starters.some(startsAutomatically)) found.push(mount.Id)
+  }
+  return found
 }
 
 function otherStarts({ main, triggers }: UnitGroup, starters: readonly Unit[]): readonly string[] {
@@ -152,26 +182,4 @@ function slowStopOf({ unit, stopTimeout }: Checked, group: UnitGroup): MachineCh
 
 function limitText(time: number): string {
   return Number.isFinite(time) ? `${time} ms` : "no limit"
-}
-
-/** Milliseconds in each unit that systemd prints (systemd.time(7)). */
-const spans: Readonly<Record<string, number>> = {
-  y: 31_557_600_000,
-  month: 2_629_800_000,
-  w: 604_800_000,
-  d: 86_400_000,
-  h: 3_600_000,
-  min: 60_000,
-  s: 1_000,
-  ms: 1,
-  us: 0.001,
-}
-
-/** Reads a time such as `1min 30s` or `infinity`. Returns 0 for any other text. */
-function milliseconds(text: string): number {
-  if (text === "infinity") return Number.POSITIVE_INFINITY
-  return [...text.matchAll(/(?<![\d.])([\d.]+)([a-z]+)/g)].reduce(
-    (sum, [, amount, unit = ""]) => sum + Number(amount) * (spans[unit] ?? 0),
-    0,
-  )
 }

@@ -9,6 +9,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
+import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { type AdjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
@@ -27,7 +28,7 @@ import {
   neverStarted,
   type Resource,
 } from "../resource.ts"
-import { checkUnit } from "./check.ts"
+import { checkUnit, unmanagedMounts } from "./check.ts"
 import { processesOf } from "./control-group.ts"
 import type { SystemdResource as SystemdConfig } from "./description.ts"
 import {
@@ -65,6 +66,7 @@ const unusable: readonly string[] = ["not-found", "masked", "bad-setting", "erro
 const changePoll = 200
 /** Polls fail for a moment while systemd re-executes itself. */
 const unansweredMax = 5
+const mountsInterval = millis(60_000)
 
 /** Paths of systemd. Tests override them. */
 export interface SystemdPlaces {
@@ -83,6 +85,10 @@ export class SystemdResource implements Resource {
   readonly #revocation: string
   /** Lists the units whose start left a daemon, also for the next control process. */
   readonly #daemons: string
+  /** The invocation IDs for `areOutside`, and their file for the next control process. */
+  #outside: readonly string[]
+  readonly #outsidePath: string
+  #mounts: { readonly unmanaged: readonly string[]; readonly until: AdjustedInstant } | undefined
   /** `undefined` after a stop: a unit that is then started by hand is running, however often it restarts. */
   #restarts: Restarts | undefined = noRestarts
   /** As systemd last showed it. */
@@ -91,8 +97,8 @@ export class SystemdResource implements Resource {
   #unmet: string | undefined
   readonly #processes: Processes = {
     exist: (unit) => processesOf(unit, this.#places.controlGroups).length > 0,
-    areExpected: ({ Id }) =>
-      existsSync(this.#daemons) && readFileSync(this.#daemons, "utf8").split("\n").includes(Id),
+    areExpected: ({ Id }) => wordsIn(this.#daemons).includes(Id),
+    areOutside: ({ InvocationID }) => this.#outside.includes(InvocationID),
   }
 
   constructor(config: SystemdConfig, context: DriverContext, at = places) {
@@ -101,6 +107,8 @@ export class SystemdResource implements Resource {
     this.#places = at
     this.#revocation = revocationPath(context.runtimeDirectory, context.service, config.name)
     this.#daemons = join(context.runtimeDirectory, `${context.service}~${config.name}.daemons`)
+    this.#outsidePath = join(context.runtimeDirectory, `${context.service}~${config.name}.invocations`)
+    this.#outside = wordsIn(this.#outsidePath)
   }
 
   async start(right: Right, signal: AbortSignal): Promise<void> {
@@ -136,6 +144,8 @@ export class SystemdResource implements Resource {
     const deadline = after(monotonicNow(), this.config.stopTimeout)
     this.#restarts = undefined
     this.#closeGuard()
+    // An operator may have restarted it since the last check.
+    if (this.#outside.length > 0) await failureOf(this.#read())
     const stopped = new Set<string>()
     let reason: string | undefined
     const remains = async (): Promise<Finding> => remainsOf(await this.#read(), this.#processes)
@@ -167,6 +177,7 @@ export class SystemdResource implements Resource {
     const isStandby = this.#context.clone === undefined && this.#context.isActivated?.() === false
     // After a boot, the activation alone would open the guard, before earlier resources have started.
     if (isStandby && !existsSync(this.#revocation)) this.#closeGuard()
+    if (!isStandby && this.#context.clone === undefined) await failureOf(this.#findMounts(group, signal))
     return isStandby ? findingOnStandby(group, this.#processes) : this.#judge(group)
   }
 
@@ -192,12 +203,31 @@ export class SystemdResource implements Resource {
     return `${main.Id} is enabled, and would start at boot`
   }
 
+  impairment(): Obstacle | undefined {
+    const mounts = this.#mounts?.unmanaged.join(", ")
+    return mounts ? { cause: "unmanaged-mount", detail: `a move would leave ${mounts} mounted` } : undefined
+  }
+
+  async #findMounts(group: UnitGroup, signal?: AbortSignal): Promise<void> {
+    if (this.#mounts !== undefined && monotonicNow() < this.#mounts.until) return
+    const unmanaged = await unmanagedMounts(this.#systemctl(signal), group, this.#resources)
+    this.#mounts = { unmanaged, until: after(monotonicNow(), mountsInterval) }
+  }
+
   #closeGuard(): void {
+    this.#tryWrite(this.#revocation, "", "the unit can be started while its service starts or stops")
+  }
+
+  #tryWrite(path: string, text: string, otherwise: string): void {
     try {
-      writeFileSync(this.#revocation, "")
+      writeFileSync(path, text)
     } catch (cause) {
-      this.#context.log(`the unit can be started while its service starts or stops: ${reasonOf(cause)}`)
+      this.#context.log(`${otherwise}: ${reasonOf(cause)}`)
     }
+  }
+
+  get #resources(): readonly ResourceConfig[] {
+    return [...(this.#context.serviceResources ?? []), ...(this.#context.nodeResources?.() ?? [])]
   }
 
   get #units(): readonly Unit[] {
@@ -231,12 +261,23 @@ export class SystemdResource implements Resource {
   }
 
   async #read(signal?: AbortSignal): Promise<UnitGroup> {
-    const { serviceResources = [], nodeResources } = this.#context
-    const resources = [...serviceResources, ...(nodeResources?.() ?? [])]
-    this.#group = await readGroup(this.#systemctl(signal), this.config.unit, resources).catch(
+    this.#group = await readGroup(this.#systemctl(signal), this.config.unit, this.#resources).catch(
       failedIn("monitor"),
     )
+    this.#noteOutside()
     return this.#group
+  }
+
+  #noteOutside(): void {
+    const { exist, areExpected, areOutside } = this.#processes
+    const runs = this.#units
+      .filter(
+        (unit) => areOutside(unit) || (unit.SubState === "exited" && !exist(unit) && !areExpected(unit)),
+      )
+      .flatMap(({ InvocationID }) => InvocationID || [])
+    if (runs.join() === this.#outside.join()) return
+    this.#outside = runs
+    this.#tryWrite(this.#outsidePath, runs.join("\n"), "a restart of the agent would hide a failed stop")
   }
 
   #judge(group: UnitGroup): Finding {
@@ -301,6 +342,10 @@ export class SystemdResource implements Resource {
     const text = Object.entries(variables).map(([name, value]) => `${name}=${quoted(value)}\n`)
     replaceFileNow(path, text.join(""), { mode: 0o644, survives: "nothing" })
   }
+}
+
+function wordsIn(path: string): readonly string[] {
+  return (existsSync(path) && readFileSync(path, "utf8").match(/\S+/g)) || []
 }
 
 /** Repeats a check while systemd is at work or does not answer. */

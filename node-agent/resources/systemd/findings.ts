@@ -2,13 +2,18 @@
 import type { Finding } from "../resource.ts"
 import { isTarget, type UnitGroup, unitsOf } from "./group.ts"
 import { isGuarded } from "./guards.ts"
-import type { Unit } from "./systemctl.ts"
+import { milliseconds, type Unit } from "./systemctl.ts"
 
 export interface Processes {
   readonly exist: (unit: Unit) => boolean
   /** Whether the unit's start left a daemon that systemd does not watch. */
   readonly areExpected: (unit: Unit) => boolean
+  /** Whether this run of the unit was active without a process, so only ExecStop can end its work. */
+  readonly areOutside: (unit: Unit) => boolean
 }
+
+/** In ms. With a longer RestartSec, the cluster repairs a unit sooner than systemd. */
+const restartDelayMax = 5_000
 
 /** On the node that has started the resource, it is running only if all of it is. */
 export function findingOnOwner(group: UnitGroup, processes: Processes): Finding {
@@ -70,10 +75,14 @@ function findingOf(unit: Unit, name: string, processes: Processes): Finding {
     return unit.SubState === "exited" && processes.areExpected(unit) && !processes.exist(unit)
       ? { kind: "failed", reason: `${state}, but all its processes have exited` }
       : { kind: "running" }
+  if (unit.SubState === "auto-restart" && milliseconds(unit.RestartUSec) > restartDelayMax)
+    return { kind: "failed", reason: `${name} has exited, and its RestartSec is ${unit.RestartUSec}` }
   if (["activating", "deactivating"].includes(unit.ActiveState))
     return { kind: "changing", reason: `monitor: ${state}` }
   if (!isInactive(unit)) return { kind: "failed", reason: `monitor: ${state}` }
   if (hasJob(unit)) return { kind: "changing", reason: `monitor: ${name} is waiting for another unit` }
+  if (unit.ActiveState === "failed" && processes.areOutside(unit))
+    return { kind: "failed", reason: `ExecStop failed; clean up, then systemctl reset-failed ${unit.Id}` }
   return processes.exist(unit)
     ? { kind: "failed", reason: `${state}, but some of its processes still run` }
     : { kind: "stopped" }

@@ -15,7 +15,7 @@ const properties = [
   ...["Id", "LoadState", "UnitFileState", "DropInPaths", "RefuseManualStart", "RefuseManualStop"],
   ...["ActiveState", "SubState", "Job", "Result", "ConditionResult", "ConditionTimestamp", "NRestarts"],
   ...["Type", "RemainAfterExit", "Accept", "ControlGroup", "Slice", "SendSIGKILL"],
-  ...["TimeoutStartUSec", "TimeoutStopUSec"],
+  ...["TimeoutStartUSec", "TimeoutStopUSec", "RestartUSec", "InvocationID"],
   ...["Wants", "Requires", "BindsTo", "Upholds", "Triggers", "ConsistsOf", "PropagatesStopTo"],
   ...["WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy"],
 ] as const
@@ -68,4 +68,26 @@ export async function resolveAlias(name: string, managed: readonly string[]): Pr
 /** systemd no longer starts the unit at boot. A running unit keeps running. */
 export async function disableUnit(unit: string): Promise<void> {
   await systemctl("disable", "--", unit)
+}
+
+/** Milliseconds in each unit that systemd prints (systemd.time(7)). */
+const spans: Readonly<Record<string, number>> = {
+  y: 31_557_600_000,
+  month: 2_629_800_000,
+  w: 604_800_000,
+  d: 86_400_000,
+  h: 3_600_000,
+  min: 60_000,
+  s: 1_000,
+  ms: 1,
+  us: 0.001,
+}
+
+/** Reads a time such as `1min 30s` or `infinity`. Returns 0 for any other text. */
+export function milliseconds(text: string): number {
+  if (text === "infinity") return Number.POSITIVE_INFINITY
+  return [...text.matchAll(/(?<![\d.])([\d.]+)([a-z]+)/g)].reduce(
+    (sum, [, amount, unit = ""]) => sum + Number(amount) * (spans[unit] ?? 0),
+    0,
+  )
 }

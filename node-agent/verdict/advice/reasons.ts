@@ -161,6 +161,11 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
     advice:
       "On that node, run `sysctl -w net/ipv4/conf/INTERFACE/rp_filter=2`, and add the setting to /etc/sysctl.d.",
   },
+  "unmanaged-mount": {
+    means: "A unit pulls in a mount that the cluster does not manage, so two nodes may mount it at once.",
+    advice:
+      "Unmount it on the standbys, and add the mount unit to the service, before the unit that needs it.",
+  },
   "no-program": {
     means: "A program, agent or unit of the service is missing, or cannot be run.",
     advice: "Install or repair it on the node, or correct its path in cluster.toml.",

@@ -14,7 +14,7 @@ export function findingProblems({
   return [{ text, fix: "quorumbeat explain dual-active", critical: true }, ...problems]
 }
 
-function problemOf(service: string, { node, kind }: ServiceFinding): Problem {
+function problemOf(service: string, { node, kind, detail }: ServiceFinding): Problem {
   switch (kind) {
     case "stop-failed":
       return {
@@ -32,8 +32,8 @@ function problemOf(service: string, { node, kind }: ServiceFinding): Problem {
       return { text: `service ${service} is active on ${node}, whose agent did not start it`, fix: undefined }
     case "unconfirmed":
       return {
-        text: `service ${service} may be active on ${node}, where its monitor does not report "not running"`,
-        fix: `Make sure that it is stopped on ${node}, and that the monitor checks only the local copy.`,
+        text: `service ${service} may be active on ${node}, where ${detail ?? 'its monitor does not report "not running"'}`,
+        fix: `Make sure that it is stopped on ${node}, and that the monitor checks only the local copy. To accept a remaining process, run quorumbeat service cleanup ${service} there.`,
       }
     case "not-running":
       return { text: `service ${service} was found stopped or failed on ${node}`, fix: undefined }

@@ -153,7 +153,8 @@ test("[S35] all members show an unconfirmed stop as a fault, also while it is re
   world.services.stopDurations.set("3:shop", 3_000)
   for (let times = 0; times < 4; times++) {
     world.run(2_000)
-    expect(shopAt(world).findings).toEqual([{ node: "n3", kind: "unconfirmed" }])
+    expect(shopAt(world).findings).toMatchObject([{ node: "n3", kind: "unconfirmed" }])
+    if (times === 0) expect(shopAt(world).findings?.[0]?.detail).toBe("passes")
     if (times === 0) world.event(nodeId(3), { kind: "service-found", service: shop, isDoubtful: true })
   }
   world.event(nodeId(3), { kind: "service-prechecked", service: shop, expected: undefined })

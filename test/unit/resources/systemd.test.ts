@@ -7,6 +7,7 @@ import { join } from "node:path"
 import { describe, expect, it, onTestFinished } from "vitest"
 import type { DriverContext } from "../../../node-agent/resources/context.ts"
 import { failureOf } from "../../../node-agent/resources/resource.ts"
+import { checkUnit } from "../../../node-agent/resources/systemd/check.ts"
 import { SystemdResource } from "../../../node-agent/resources/systemd/driver.ts"
 import type { Unit } from "../../../node-agent/resources/systemd/systemctl.ts"
 import { millis } from "../../../protocol/units.ts"
@@ -57,6 +58,7 @@ function machineWith(units: ShownUnits, { status = 0, mounted = "", stopTimeout 
 
 const db = (unit: Partial<Unit> = {}): ShownUnits => ({ "db.service": { Slice: "system.slice", ...unit } })
 const active = { ActiveState: "active" }
+const restarting = { ActiveState: "activating", SubState: "auto-restart" }
 const target = { ...active, Wants: "db.service" }
 const stillRuns = "the unit is inactive, but some of its processes still run"
 
@@ -64,6 +66,8 @@ it.each<[string, ShownUnits, string, string]>([
   ["an active unit", db(active), "running", "running"],
   ["a reloading unit", db({ ActiveState: "reloading" }), "running", "running"],
   ["a starting unit", db({ ActiveState: "activating" }), "changing", "running"],
+  ["a quick restart", db({ ...restarting, RestartUSec: "100ms" }), "changing", "running"],
+  ["a late restart", db({ ...restarting, RestartUSec: "1min" }), "failed", "running"],
   ["a stopping unit", db({ ActiveState: "deactivating" }), "changing", "changing"],
   ["an inactive unit", db(), "stopped", "stopped"],
   ["a failed unit", db({ ActiveState: "failed" }), "stopped", "stopped"],
@@ -200,6 +204,30 @@ describe("[H6] [SU4] a stop", () => {
     expect(calls).toEqual(["stop db.socket a.target db.service b\\x2dc.service"])
   })
 
+  it.each([
+    [
+      "fails until a reset if the workload is elsewhere",
+      "exited",
+      [],
+      "a",
+      expect.stringContaining("ExecStop"),
+    ],
+    ["succeeds for a killed daemon", "running", [0], "a", undefined],
+    ["succeeds for the killed daemon of an init script", "exited", [0], "a", undefined],
+    ["succeeds if a later start has failed", "exited", [], "b", undefined],
+  ])("that leaves the unit failed %s", async (_, SubState, pids, InvocationID, expected) => {
+    const machine = machineWith(db({ ...active, SubState, RemainAfterExit: "yes", InvocationID: "a" }))
+    machine.hasProcesses(...pids)
+    await machine.start()
+    machine.hasProcesses()
+    await machine.resource.monitor()
+    machine.units = db({ ActiveState: "failed", Result: "timeout", InvocationID })
+    for (const each of [machine.resource, machine.resource, machine.create()])
+      expect(await failureOf(each.stop("1.1.1"))).toEqual(expected)
+    machine.units = db({ InvocationID })
+    await machine.resource.stop("1.1.1")
+  })
+
   it("kills a process that KillMode has spared and that ignores SIGTERM", async () => {
     const { resource, hasProcesses } = machineWith(db(), { stopTimeout: millis(4_000) })
     const child = spawn("sh", ["-c", "trap '' TERM; echo; exec sleep 60"]).on("exit", () => hasProcesses())
@@ -227,6 +255,25 @@ it("[SU6] a standby's guard stays closed while earlier resources start, also aft
   machine.isOwner = false
   await machine.resource.monitor()
   expect(isClosed()).toBe(true)
+})
+
+it.each<[string, Partial<Unit>, boolean]>([
+  ["data.mount", { Type: "ext4", RequiredBy: "db.service" }, true],
+  ["data.mount", { RequiredBy: "db.service local-fs.target" }, false],
+  ["data.mount", { Type: "nfs4" }, false],
+  ["data.mount", { LoadState: "not-found" }, false],
+  ["proc-fs-nfsd.mount", {}, false],
+])("[SU8] %s with %j is unmanaged: %s", async (name, mount, expected) => {
+  const units = {
+    ...db({ ...active, Requires: `-.mount ${name}` }),
+    [name]: mount,
+    "local-fs.target": active,
+  }
+  const { resource } = machineWith(units)
+  await resource.monitor()
+  expect(resource.impairment() !== undefined).toBe(expected)
+  expect("dangers" in (await checkUnit(showing(units), resource.config, []))).toBe(expected)
+  expect(await checkUnit(showing(units), resource.config, [configOf(name)])).not.toHaveProperty("dangers")
 })
 
 describe("[SU5] a start", () => {

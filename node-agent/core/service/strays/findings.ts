@@ -7,6 +7,8 @@ import type { ServiceState } from "../state.ts"
 export interface ServiceFinding {
   readonly node: string
   readonly kind: "stop-failed" | "came-back" | "active" | "not-running" | "unconfirmed"
+  /** Why a stop is unconfirmed, if the node has said so. */
+  readonly detail?: string
 }
 
 /** For the status. Undefined if there are none. */
@@ -14,7 +16,8 @@ export function findingsOf(node: ServiceState, service: ServiceName): readonly S
   const findings = node.view?.members.flatMap((member) => {
     const reported = node.view?.phases.get(member)?.get(service)
     const kind = reported && findingIn(reported)
-    return kind === undefined ? [] : [{ node: nameOf(node, member), kind }]
+    const why = reported?.expected?.mayRun && { detail: reported.expected.detail }
+    return kind === undefined ? [] : [{ node: nameOf(node, member), kind, ...why }]
   })
   return findings?.length === 0 ? undefined : findings
 }

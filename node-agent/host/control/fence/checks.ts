@@ -6,13 +6,14 @@ import { setTimeout as sleep } from "node:timers/promises"
 import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
-import type { FenceAction, Power, runFenceAgent } from "./agent.ts"
+import type { FenceAction, Power, runFenceAgent, Target } from "./agent.ts"
 import type { Addressing } from "./installed.ts"
 
 export interface DeviceSurroundings {
   readonly self: NodeId
   readonly run: typeof runFenceAgent
   addressing(): Promise<Result<Addressing, string>>
+  sameMachineAs(node: NodeId, target: Target): string | undefined
   /** The same value for as long as the node stays a member. Undefined if it is none. */
   presence(node: NodeId): symbol | undefined
   /** Time in ms after which a node that has lost power is surely no member. */
@@ -51,7 +52,7 @@ export class CheckedDevice {
     clearTimeout(this.#timer)
   }
 
-  onJoined(node: NodeId): void {
+  recheck(node: NodeId): void {
     const last = this.#plugs.get(node)
     if (last !== undefined && last !== "on") void this.#checkPlug(node)
   }
@@ -63,8 +64,12 @@ export class CheckedDevice {
     return device.kind === "ok" && (last === "failed" || last === "miswired") ? this.#checkPlug(node) : device
   }
 
-  run(action: FenceAction, node: NodeId): Promise<Result<Power | undefined, string>> {
-    return this.#around.run(this.config, action, this.#addressing?.targets.get(node) ?? {})
+  async run(action: FenceAction, node: NodeId): Promise<Result<Power | undefined, string>> {
+    const target = this.#addressing?.targets.get(node) ?? {}
+    // A node that was turned off before a change must come back.
+    const other = action === "on" ? undefined : this.#around.sameMachineAs(node, target)
+    if (other !== undefined) return err(`${other} has the same address and plug; give each node its own`)
+    return await this.#around.run(this.config, action, target)
   }
 
   async #checkDevice(): Promise<Result<unknown, string>> {

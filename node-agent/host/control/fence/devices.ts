@@ -20,6 +20,7 @@ import type { ControlEvent } from "../messages.ts"
 import { runFenceAgent } from "./agent.ts"
 import { CheckedDevice } from "./checks.ts"
 import { addressingOf, type NamedNodes } from "./installed.ts"
+import { sameMachineAs } from "./same-machine.ts"
 
 interface FenceConfig {
   readonly fences?: readonly FenceDevice[] | undefined
@@ -78,7 +79,9 @@ export class FenceDevices {
       if (!nodes.some(({ node }) => node !== this.#options.self && node === (result.node ?? node)))
         this.#note({ ...result, problem: undefined })
     }
-    for (const device of this.#devices) if (!before.includes(device)) void device.watch()
+    for (const device of this.#devices)
+      if (!before.includes(device)) void device.watch()
+      else for (const id of this.#members.keys()) device.recheck(id)
   }
 
   /** Takes the names of the ring's current members. */
@@ -86,7 +89,7 @@ export class FenceDevices {
     const before = this.#members
     const ids = this.#config.nodes.filter(({ name }) => members.includes(name)).map(({ id }) => id)
     this.#members = new Map(ids.map((id) => [id, before.get(id) ?? Symbol()]))
-    for (const id of ids) if (!before.has(id)) for (const device of this.#devices) device.onJoined(id)
+    for (const id of ids) if (!before.has(id)) for (const device of this.#devices) device.recheck(id)
   }
 
   /** Turns a node off and emits the outcome. */
@@ -116,6 +119,7 @@ export class FenceDevices {
       self,
       run,
       addressing: () => addressing(device, this.#config.nodes),
+      sameMachineAs: (node, target) => sameMachineAs(this.#config, device, node, target),
       presence: (node) => this.#members.get(node),
       lossTime: () => 2 * this.#config.timings.lease + lossMargin,
       report: (node, problem) =>

@@ -11,7 +11,7 @@ import { canRun, interpreterProblem } from "../../../resources/interpreter.ts"
 import { missingParameters, parseOcfMetadata } from "../../../resources/ocf/metadata.ts"
 import { callAgent, fenceProgram, readSecrets, type Target } from "./agent.ts"
 
-export type NamedNodes = readonly { readonly id: NodeId; readonly name: string }[]
+export type NamedNodes = readonly { readonly id: NodeId; readonly name: string; readonly site?: string }[]
 
 /** Returns messages for the operator, or none if all is well. Does not contact the device. */
 export async function fenceProblemsHere(device: FenceDevice, nodes: NamedNodes): Promise<readonly string[]> {

@@ -40,6 +40,8 @@ export interface MachineFinding {
   readonly slowStop?: { readonly resource: string; readonly time: number } | undefined
   /** The same for a start. Agents before 0.4.0 do not send it. */
   readonly slowStart?: MachineFinding["slowStop"]
+  /** A warning for which `service add` refuses a new service. */
+  readonly isDanger?: true
   /** The finding is about a fence device. */
   readonly isFencing?: true | undefined
   /** Identifies the node's data. The finding applies only if another node has other data for the subject. */
@@ -104,11 +106,12 @@ export async function checkService(
   const findings: MachineFinding[] = []
   for (const resource of withPointers(service)) {
     const subject = `service ${service.name}, resource ${resource.name}`
-    const { problems, warnings, changes, enabled, slowStart, slowStop, data, copy } = await anyDriverOf(
-      resource,
-    )
-      .checkMachine(resource, service, config)
-      .catch((cause): MachineCheck => ({ problems: [`the check failed: ${reasonOf(cause)}`], warnings: [] }))
+    const { problems, warnings, dangers, changes, enabled, slowStart, slowStop, data, copy } =
+      await anyDriverOf(resource)
+        .checkMachine(resource, service, config)
+        .catch(
+          (cause): MachineCheck => ({ problems: [`the check failed: ${reasonOf(cause)}`], warnings: [] }),
+        )
     // A service runs without its pointers.
     const prevents = service.resources.includes(resource) ? [service.name] : []
     for (const text of problems)
@@ -122,7 +125,8 @@ export async function checkService(
       const timeOf = (slow: MachineCheck["slowStop"]): MachineFinding["slowStop"] =>
         text === slow?.warning ? { resource: resource.name, time: slow.time } : undefined
       const more = { slowStart: timeOf(slowStart), slowStop: timeOf(slowStop) }
-      findings.push({ level: "warning", subject, text, prevents: [], ...more })
+      const danger = dangers?.includes(text) && { isDanger: true as const }
+      findings.push({ level: "warning", subject, text, prevents: [], ...more, ...danger })
     }
     if (copy && withCopies) findings.push({ level: "note", subject, text: "", prevents: [], copy })
     if (data) findings.push({ level: "problem", subject, text: data.conflict, prevents, dataId: data.id })

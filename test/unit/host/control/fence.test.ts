@@ -200,6 +200,26 @@ it.each([
   },
 )
 
+it.each([
+  ["the same plug", { plug: "3" }, { port: "3", username: "other" }, 1, false],
+  ["other plugs", { plug: "2" }, { plug: "3" }, 1, true],
+  ["other addresses", { plug: "3" }, { plug: "3", ip: "pdu2" }, 1, true],
+  ["their names as plugs", {}, {}, 1, true],
+  ["their host's plug as the last resort", { plug: "3" }, { plug: "3" }, 2, true],
+])("[S42] two nodes with %s", async (_, second, third, level, isUsed) => {
+  const fences = [second, third].map((more, index) => ({
+    ...deviceOf(`pdu${index}`),
+    level,
+    parameters: { ip: "pdu", ...more },
+    nodes: [{ node: nodeId(index + 2), plug: undefined }],
+  }))
+  const { fence, calls } = rack(level === 1 ? fences : [deviceOf("guest"), ...fences], (call) =>
+    call.startsWith("guest") ? err("no answer") : ok("off"),
+  )
+  expect(await fence()).toContain(isUsed ? "confirmed" : "a3 has the same address and plug")
+  expect(calls.join().includes("pdu0 off")).toBe(isUsed)
+})
+
 const nodes = [1, 2, 3].map((id) => ({ id: nodeId(id), name: `a${id}` }))
 const shared = { ...deviceOf("pdu"), nodes: nodes.map(({ id }) => ({ node: id, plug: undefined })) }
 const configOf = (fences: readonly FenceDevice[]) => ({ fences, nodes, timings: { lease: millis(1) } })

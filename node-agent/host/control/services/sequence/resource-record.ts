@@ -10,6 +10,8 @@ export interface ResourceRecord {
   /** What the monitor reports while the resource is stopped (SPEC S35.2). */
   readonly baseline?: "stopped" | "failed" | "running" | undefined
   readonly processes?: StartedProcesses | undefined
+  /** No check has passed since `processes` began, so the monitor may not know of them yet. */
+  readonly isUnverified?: boolean | undefined
   /** Processes that were left running after a stop. */
   readonly survivors?: StartedProcesses["main"] | undefined
 }

@@ -86,7 +86,8 @@ export class VerifiedResource {
         this.#note({ baseline: kind === "changing" ? "failed" : kind })
     }
     const processes = isScripted ? (this.#record.processes ?? { mark: newMark(), main: [] }) : undefined
-    this.#note({ phase: "started", processes })
+    const isUnverified = this.#record.processes === undefined || this.#record.isUnverified
+    this.#note({ phase: "started", processes, isUnverified })
     this.#startedAt = monotonicNow()
     const spawned = (session: number): void =>
       this.#note({ processes: processes && { ...processes, session } })
@@ -109,7 +110,10 @@ export class VerifiedResource {
         const finding = await this.#find(epoch, signal)
         if (signal.aborted) throw new Error("cancelled")
         this.#hasPassed = finding.kind === "running"
-        if (this.#hasPassed) return true
+        if (this.#hasPassed) {
+          this.#note({ isUnverified: false })
+          return true
+        }
         const now = monotonicNow()
         if (mayDefer && this.resource.isScripted && now >= deadline) {
           this.#context.log(
@@ -185,10 +189,9 @@ export class VerifiedResource {
     if (this.#stillPasses && this.alwaysPasses)
       return { ...remark, detail: `the monitor of ${name} passes even after a stop`, mayRun: true }
     const survivors = this.#survivors()
-    const detail =
-      survivors.length > 0
-        ? `the stop of ${name} has left ${describeProcesses(survivors)} running`
-        : this.resource.remark?.()
+    const left = `the stop of ${name} has left ${describeProcesses(survivors)} running`
+    if (survivors.length > 0) return { ...remark, detail: left, ...(this.#isMonitored && { mayRun: true }) }
+    const detail = this.resource.remark?.()
     return detail === undefined ? undefined : { ...remark, detail }
   }
 
@@ -246,7 +249,7 @@ export class VerifiedResource {
     deadline: AdjustedInstant,
     finding: Finding,
   ): Promise<readonly ProcessStat[]> {
-    const { processes } = this.#record
+    const { processes, isUnverified } = this.#record
     if (processes === undefined) return []
     const since = monotonicNow()
     const terminated = new Set<number>()
@@ -255,7 +258,8 @@ export class VerifiedResource {
       left = processesOf({ ...processes, main: left })
       const isDue = monotonicNow() >= deadline || !(this.#isMonitored || this.#surroundings.isDependent)
       const overdue = left.filter(
-        ({ session }) => isDue && (session === processes.session || finding.kind !== "stopped"),
+        ({ session }) =>
+          isDue && (isUnverified || session === processes.session || finding.kind !== "stopped"),
       )
       const ending = this.#isMonitored ? [...new Set([...orphansIn(left, processes), ...overdue])] : []
       if (left.length === 0 || (isDue && ending.length === 0)) return left

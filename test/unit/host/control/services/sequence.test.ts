@@ -150,6 +150,7 @@ describe("[S35] a stop that exits with 0", () => {
     await expect
       .poll(() => runner.expected?.detail)
       .toBe(`the stop of app has left sleep (PID ${shared}) running`)
+    expect(runner.expected?.mayRun).toBe(true)
   })
 
   it("is unconfirmed while a program from the boot survives it", async () => {
@@ -216,6 +217,13 @@ describe("[S35] a stop that exits with 0", () => {
 })
 
 describe("[S36] a start that exits with 0", () => {
+  it("[S35] loses its detached daemon if no check passes", async () => {
+    const app = { start: "setsid sh -c 'echo $$ > late; exec sleep 77' &" }
+    const { start, pid } = shop(app, { ...short, startTimeout: millis(1_000) })
+    expect(await start()).toMatchObject({ kind: "service-start-failed" })
+    expect(isAlive(pid("late"))).toBe(false)
+  })
+
   it("has failed if no check passes within the start timeout", async () => {
     const { start, has } = shop({ start: "true" }, { startTimeout: millis(1_000) })
     expect(await start()).toMatchObject({ reason: "start of app: no check has passed: not running" })
