@@ -262,7 +262,7 @@ function withTimeouts(
 function refuseDangers(name: string, findings: readonly NodeFindings[]): void {
   const found = findings.flatMap(({ answer }) => (answer.kind === "ok" ? answer.value : []))
   const danger = found.find(({ isDanger }) => isDanger)
-  if (danger) throw new CommandFailure(exitStatus.failed, `${name} was not added, because ${danger.text}`)
+  if (danger) throw failure(`${name} was not added, because ${danger.text}`)
 }
 
 /** Two services with one unit would stop it for each other. */
