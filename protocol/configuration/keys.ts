@@ -193,6 +193,12 @@ export const witnessKeys = {
     publicKey,
     "The witness's public key, as printed by `quorumbeat keygen --witness`.",
   ).with({ liveSince: changesServices }),
+  briefVotes: withOmittedDefault(
+    "brief_votes",
+    oneOf("tickets", "always", "never"),
+    "tickets",
+    "Which votes of the witness start with a short TTL. A second failure then costs less time, but a short witness outage can stop services. `always` includes a site's quorum.",
+  ).with({ since: 5, liveSince: 5 }),
 }
 
 export const siteKeys = {

@@ -2,10 +2,12 @@
  * `npm run bench`: measures the figures of docs/performance.md. Prints the machine, the figures of each section, and a summary
  * beside the peers. There is no pass or fail: results depend on the machine. Exits with 1 if something could not be measured.
  */
+
 import { parseArgs } from "node:util"
 import { reasonOf } from "../../protocol/result.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
 import { clients } from "./clients.ts"
+import { bursts } from "./failover/bursts.ts"
 import { failover } from "./failover/section.ts"
 import { idle } from "./idle.ts"
 import { largestFile } from "./largest-file.ts"
@@ -41,6 +43,7 @@ const headline: readonly Section[] = [
 ]
 const sections: readonly Section[] = [
   ...headline,
+  bursts,
   clients,
   witnessLoad,
   alertsSection,

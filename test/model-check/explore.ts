@@ -5,7 +5,7 @@
 import { headerBytes, sealTagBytes } from "../../protocol/frames/datagram.ts"
 import { decodeFrame } from "../../protocol/frames/frames.ts"
 import { keyOf } from "./canonical.ts"
-import { fallenEpochs, violationsAfter } from "./invariants.ts"
+import { fallenEpochs, violationsAfter, votesBeyondEntry } from "./invariants.ts"
 import {
   type Deviation,
   type Disturbance,
@@ -137,7 +137,7 @@ class Explorer {
     }
     this.#transitions += 1
     const { model, points } = quantum
-    violations.push(...fallenEpochs(found.model.activations, model.activations))
+    violations.push(...fallenEpochs(found.model.activations, model.activations), ...votesBeyondEntry(model))
     const path = () => pathOf(found, model, disturbance, deviations, points)
     const [first] = violations
     if (first !== undefined) {

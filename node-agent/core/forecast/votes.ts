@@ -78,7 +78,13 @@ const releasedWithin = 3_000
 export function quorumWait(snapshot: SiteSnapshot, rest: readonly NodeId[]): number {
   const { node, now } = snapshot
   const accepted = Math.max(0, (node.witness.believeFrom ?? now) - now)
-  return accepted + (mayBeHeldAgainst(snapshot, rest) ? leaseWait(node.config.timings) : 0)
+  if (!mayBeHeldAgainst(snapshot, rest)) return accepted
+  const { timings } = node.config
+  const { watches, lastReply = 0 } = node.witness
+  // Only an earlier membership renews the lease, so a reply within this one shows its last TTL.
+  const seen =
+    lastReply > snapshot.view.installedAt ? watches.get(quorumLease(node.self.site))?.lease : undefined
+  return accepted + leaseWait({ ...timings, voiceTtl: seen?.ttl ?? timings.voiceTtl })
 }
 
 function mayBeHeldAgainst({ node, view, now }: SiteSnapshot, rest: readonly NodeId[]): boolean {

@@ -43,7 +43,8 @@ export function updateTicket(
 
 /** A coordinator's claims end with its role and with its view. The next ones wait for the site's turn. */
 export function endClaims(node: TicketsState): void {
-  for (const ticket of node.tickets.keys()) updateTicket(node, ticket, () => ({ claimingSince: undefined }))
+  for (const ticket of node.tickets.keys())
+    updateTicket(node, ticket, () => ({ claimingSince: undefined, rest: undefined }))
 }
 
 /**

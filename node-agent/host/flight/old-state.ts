@@ -109,7 +109,8 @@ const conversions: readonly Conversion[] = [
     path: "witness",
     convert: added({ quiet: undefined, shown: "", lost: false, unreachable: undefined, refused: [] }),
   },
-  { path: "witness", convert: added({ marks: undefined }) },
+  { path: "witness", convert: added({ marks: undefined, need: undefined, roundTrips: undefined }) },
+  { path: "tickets.*", convert: added({ droppedAt: undefined, rest: undefined, nextRest: 0 }) },
   { path: "witness", convert: renamed({ stranger: "unknownWitness", strangerSince: "unknownSince" }) },
 ]
 

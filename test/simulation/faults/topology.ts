@@ -115,7 +115,7 @@ function drawTables(random: Random, further: Further, ledger: Ledger): Tables {
     ...(drawn < 0.7 ? { timings } : {}),
     site,
     node,
-    ...(witness ? { witness: witnessTable() } : {}),
+    ...(witness ? { witness: { ...witnessTable(), ...(drawn < 0.1 && { brief_votes: "always" }) } } : {}),
     ...(two ? { ticket: tickets } : {}),
     service: [
       serviceTable("ledger", {

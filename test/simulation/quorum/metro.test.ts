@@ -193,6 +193,8 @@ test("[W16] datagrams and requests to the witness are as config check says", () 
       world.run(500)
     }
   }
+  // The figure is for a whole day, of which only the start has brief votes (SPEC W31).
+  flap()
   expect(perDay(flap) / flapping.posts).toBeLessThan(1.1)
   cutWan(world)
   world.run(5_000)

@@ -106,11 +106,11 @@ test("[W16] the witness refuses a claim, whatever its epoch: it is not asked aga
   expect(isAt(world, 3, 4)).toBe(false)
 })
 
-test("[M12] cut off from each other, and the witness away for half a minute: its lease rides that out", () => {
+test("[M12] long cut off from each other, and the witness away for half a minute: its lease rides that out", () => {
   const world = rested({ voice_ttl_ms: 40_000 })
   world.run(60_000)
   world.cut("north", "south")
-  expect(longestPause(world, 10_000)).toBeLessThanOrEqual(5)
+  expect(longestPause(world, 45_000)).toBeLessThanOrEqual(5)
   world.witness.up = false
   expect(longestPause(world, 30_000)).toBeLessThanOrEqual(5)
   world.witness.up = true
@@ -122,7 +122,7 @@ test("[M12] cut off from each other, and the witness away for half a minute: its
 test("[M12] [W11] the holder has woken the witness's vote and is lost: the other site waits for it", () => {
   const world = rested()
   world.cut("north", "south")
-  world.run(10_000)
+  world.run(15_000)
   world.powerOff(1, 2)
   world.run(7000)
   expect(isAt(world, 3, 4)).toBe(false)

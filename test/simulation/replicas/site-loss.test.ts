@@ -187,12 +187,18 @@ test("the primary's site learns that the other one does not reach the witness", 
   expect(world.active(ledger)).toEqual([])
 })
 
-test("[RS24] writes that wait for a leaving node are shown and reported, until it has left", () => {
-  // The witness's vote is still awake from the start, so the ticket outlasts the cut.
+/** The witness fails after it has voted, and before the replica leaves. So the ticket outlasts the cut. */
+function cutOffWithVote(): World {
   const world = started("2x1")
-  const stall = () => lastEvent(world, /^service-(un)?stalled$/)
-  world.witness.up = false
   cutWan(world)
+  world.run(4_000)
+  world.witness.up = false
+  return world
+}
+
+test("[RS24] writes that wait for a leaving node are shown and reported, until it has left", () => {
+  const world = cutOffWithVote()
+  const stall = () => lastEvent(world, /^service-(un)?stalled$/)
   until(world, () => stall() === "service-stalled")
   expect(textAt(world, 1)).toContain("are blocked: neither south nor the witness has stored that n2 left")
   expect(findingsIn(answerAt(world, 1)).result).toBe("CRITICAL")
@@ -206,10 +212,8 @@ test("[RS24] writes that wait for a leaving node are shown and reported, until i
 })
 
 test("[RS24] a primary that stops while its writes wait reports the end of the wait", () => {
-  const world = started("2x1")
+  const world = cutOffWithVote()
   const stall = () => lastEvent(world, /^service-(un)?stalled$/)
-  world.witness.up = false
-  cutWan(world)
   until(world, () => stall() === "service-stalled")
   until(world, () => world.active(ledger).length === 0 && stall() === "service-unstalled")
 })

@@ -155,22 +155,22 @@ function forecastAt(world: World, id: number, kind: string, name?: string) {
 test("after a short WAN cut, all nodes add the wait for the witness's vote, until it is idle again", () => {
   const world = started("2x2", "plain", 1)
   const times = () => [1, 2].map((id) => forecastAt(world, id, "site", "north").within_ms)
-  const cutBriefly = () => {
+  const cutBriefly = (together = 2_000) => {
     world.cut("north", "south")
     world.run(2_500)
     world.heal()
-    world.run(2_000)
+    world.run(together)
   }
   probeUplinks(world)
   cutBriefly()
-  expect(times()).toEqual([14_663, 14_663])
+  expect(times()).toEqual([10_655, 10_655])
   expect(headline(answerOf(statusIn(world, 2))).join("\n")).toContain(
-    "if site north is lost: within 14.7 s, because the witness's vote for this site has to expire first",
+    "if site north is lost: within 10.7 s, because the witness's vote for this site has to expire first",
   )
-  expect(statusIn(world, 2).services[0]?.safety?.site_takeover_ms).toBe(14_663)
+  expect(statusIn(world, 2).services[0]?.safety?.site_takeover_ms).toBe(10_655)
   world.run(15_000)
   expect(times()).toEqual([5_301, 5_301])
-  cutBriefly()
+  cutBriefly(1_000)
   const failure = forecastAt(world, 2, "site", "north")
   cause(world, failure)
   const { errors, took } = compared(world, failure, true)

@@ -98,10 +98,14 @@ describe("rule 2: the holder renews", () => {
     expect(entryOf(arbiter.state, "mandate:main").ttl).toBe(500)
   })
 
-  it("[W9] the same site with another epoch must wait like any other site", () => {
+  it("[W30] the same site gets a higher epoch at once, and no lower one", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, mandate("a", 3))
-    expect(arbiter.claim(1, mandate("a", 4, { seen: tag(3, 1) }))).toMatchObject({ reason: "held-by-other" })
+    expect(arbiter.claim(1, mandate("a", 2, { seen: tag(3, 1) }))).toMatchObject({ reason: "epoch-too-low" })
+    expect(arbiter.claim(1, mandate("a", 4, { seen: tag(3, 1) }))).toMatchObject({
+      kind: "granted",
+      epoch: 4,
+    })
   })
 
   it("[W9] a ring with the same sequence but another representative or incarnation is another holder", () => {

@@ -58,7 +58,7 @@ describe("under any sequence of claims", () => {
     )
   })
 
-  it("[W8] [W10] [W11] a lease changes its holder only by these rules, and then its epoch rises", () => {
+  it("[W8] [W10] [W11] [W30] a lease changes its holder only by these rules, and then its epoch rises", () => {
     let grants = 0
     fc.assert(
       fc.property(run, (batches) => {
@@ -171,5 +171,7 @@ function mayChange(old: LeaseEntry, by: Submission | undefined, claim: LeaseClai
     claim.kind === "voice" && holder.kind === "view" && claim.ring.sequence > holder.ring.sequence
   const hasSeen = claim.waited?.epoch === old.epoch && claim.waited.seq === old.seq
   const hasWaited = hasSeen && (claim.waited?.waited ?? 0) >= (old.ttl * 1.001) / 0.999
-  return (isPrevious && isLater) || hasWaited
+  const isSameSite = claim.kind === "mandate" && holder.kind === "site" && holder.site === claim.site
+  const isCurrent = claim.seen?.epoch === old.epoch && claim.seen.seq === old.seq
+  return (isPrevious && isLater) || hasWaited || (isSameSite && isCurrent && claim.ttl >= old.ttl)
 }
