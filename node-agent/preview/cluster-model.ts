@@ -36,8 +36,7 @@ export function clusterFactsIn(status: NodeStatus): ClusterFacts {
 export function clusterModel(config: ClusterConfig, facts: ClusterFacts = {}): ClusterModel {
   const reportedBy = (site: SiteId): SiteFacts => {
     const { takeover = [] } = facts.sites?.find(({ name }) => name === site) ?? {}
-    const known = takeover.filter((each) => facts.services?.some(({ name }) => name === each.service))
-    return { down: facts.down ?? [], unready: known.filter(({ readiness }) => readiness === "not-ready") }
+    return { down: facts.down ?? [], unready: takeover.filter(({ readiness }) => readiness === "not-ready") }
   }
   const sites = config.sites.map(
     ({ name }) => [name, siteModel(config, name, name === facts.site ? facts : reportedBy(name))] as const,

@@ -21,7 +21,10 @@ export function evacuationObstacle(model: Hypothesis, node: NodeConfig): string 
       ? `${runs}, and no node that could take it is in sync: repeat the command when quorumbeat status shows one`
       : `${runs}, and no other node of the site can take it (${reasonClause(reason)}): see quorumbeat explain ${name}, or stop it`
   }
-  const { after } = planOf(model, [{ kind: "command", command }])
+  const { outcomes, after } = planOf(model, [{ kind: "command", command }])
+  for (const [name, outcome] of outcomes)
+    if (outcome.kind === "starts" && outcome.doubt !== undefined)
+      return `${name} has to move, but ${outcome.doubt}`
   const staying = after.node.config.services.filter(
     ({ name }) => assignmentIn(after, name)?.owner === node.id,
   )

@@ -7,12 +7,13 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { linkThresholdsOf } from "../../../protocol/configuration/profiles.ts"
 import { hasScopes, nodesAffected } from "../../../protocol/configuration/scope.ts"
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
+import { dependentsOf } from "../../../protocol/configuration/stop-times.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
-import { clusterFactsIn } from "../../preview/cluster-model.ts"
+import { clusterFactsIn, clusterModel } from "../../preview/cluster-model.ts"
 import { exitStatus, failure, print, usageFailure, warn } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
@@ -139,7 +140,11 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   for (const line of outlook.losses) print(line)
   if (steps.length > 1) print(`the change takes ${steps.length} steps, each with its own version`)
   for (const [index, step] of steps.entries()) {
-    await showStep(step, runtimeDirectory, { destroyed, dead, status })
+    await showStep(step, runtimeDirectory, {
+      destroyed,
+      dead: [...dead, ...clusterModel(next).outages.keys()],
+      status,
+    })
     if (index >= here.length && step.change.site !== undefined)
       print(`must be applied at site ${step.change.site}`)
     await refuseForeignKey(step, runtimeDirectory)
@@ -332,7 +337,8 @@ function planFor(
     : "before the change"
   if (dead.includes(name)) return `service ${name} stops ${when}, and CANNOT START again`
   const isLeft = next.services.some((each) => each.name === name)
-  return `service ${name} stops ${when}${isLeft ? ", and starts again after it" : ""}`
+  const along = dependentsOf(from.services, name).map((each) => `; ${each} needs it, and stops first`)
+  return `service ${name} stops ${when}${isLeft ? ", and starts again after it" : ""}${along.join("")}`
 }
 
 /** The services that no operator has stopped. */

@@ -18,7 +18,10 @@ export function findingsOfOthers(
 ): Promise<readonly NodeFindings[]> {
   return Promise.all(
     status.peers.map(async (peer) => {
-      const answer = await askNode<readonly Row[]>(runtimeDirectory, peer, { kind: "doctor", only })
+      const answer = await askNode<readonly Row[]>(runtimeDirectory, peer, {
+        kind: "doctor",
+        only: [...only],
+      })
       return { node: peer.name, rows: answer.kind === "ok" ? answer.value : answer.error }
     }),
   )

@@ -126,7 +126,10 @@ const experiments: Readonly<Record<string, (trial: Trial) => Record<string, Comp
     const answer = order(trial, { kind: "node-standby", node: node.id })
     return {
       "node standby": [running.filter((name) => answer.includes(`; ${name} stops,`)), downIn(trial)],
-      "node remove": [evacuationObstacle(model, node) === undefined, downIn(trial).length === 0],
+      // It also refuses a move that is in doubt.
+      ...(!evacuationObstacle(model, node)?.includes("has to move, but") && {
+        "node remove": [evacuationObstacle(model, node) === undefined, downIn(trial).length === 0],
+      }),
       "dashboard standby": [owned.filter((name) => !switchingOver(model).includes(name)), downIn(trial)],
     }
   },

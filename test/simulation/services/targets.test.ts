@@ -1,4 +1,5 @@
 /** [O7] The error that an operator gets when the target of a command cannot take the work. */
+
 import { expect, test } from "vitest"
 import { quorumUntil } from "../../../node-agent/core/quorum/rights.ts"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
@@ -6,7 +7,7 @@ import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units
 import { calmConfigOf } from "../../support/calm.ts"
 import { service } from "../../support/config-builder.ts"
 import { changeableWorld, cluster } from "../../support/configurations.ts"
-import { selfLease } from "../../support/layouts.ts"
+import { configOf, selfLease } from "../../support/layouts.ts"
 import { documentOf } from "../faults/documents.ts"
 import { World } from "../world/world.ts"
 
@@ -100,4 +101,14 @@ test("[O7] a start is not called impossible while the nodes are still probing th
   }
   expect(world.runUntil(isProbing, 5_000)).toBe(true)
   expect(answerTo(world, { kind: "service-start", service: serviceName("web") })).toMatch(/^done: [^;]*$/)
+})
+
+test("[M11] a site keeps a ticket that is moving until its slow service has stopped", () => {
+  const world = new World(configOf("2x1", { service: [service("ledger")] }), { seed: 1 })
+  world.start()
+  world.run(15_000)
+  world.services.stopDurations.set("1:ledger", 17_000)
+  answerTo(world, { kind: "ticket-move", ticket: ticketName("main"), to: siteId("south") })
+  world.run(20_000)
+  expect([world.active("ledger"), world.violations]).toEqual([[2], []])
 })

@@ -84,10 +84,17 @@ function outagesNow(
 /** The change may be the repair of what the status reports about a service, clone or check. */
 function stillTrue(facts: ClusterFacts, active: ClusterConfig, next: ClusterConfig): ClusterFacts {
   const { replacedServices } = configChange(active, next, kinds)
+  const isKept = (name: string) => !replacedServices.some((each) => each === name)
   const isSame = (key: "clones" | "checks") => isSameData(active[key], next[key])
   return {
     ...facts,
-    services: facts.services?.filter(({ name }) => !replacedServices.some((each) => each === name)) ?? [],
+    services: (facts.services ?? []).map((each) =>
+      isKept(each.name) ? each : { ...each, unable: [], failures: [], replicas: [] },
+    ),
+    sites: (facts.sites ?? []).map((each) => ({
+      ...each,
+      takeover: (each.takeover ?? []).filter(({ service }) => isKept(service)),
+    })),
     clones: isSame("clones") ? facts.clones : undefined,
     checks: isSame("checks") ? facts.checks : undefined,
   }

@@ -3,12 +3,10 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import type { View } from "../../quorum/state.ts"
+import { failedStopsMax } from "../../quorum/state.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { hasOwnerElsewhere, isActive, isStrayActive } from "../dual-active.ts"
 import type { ServiceState } from "../state.ts"
-
-/** A single failed stop may be transient. The retry follows 5 s later. */
-const failedStopsMax = 2
 
 /** The member on which the service cannot be stopped. */
 export function stuckOn(view: View, { name, nodes }: ServiceConfig): NodeId | undefined {

@@ -48,7 +48,10 @@ export function obstacleAtSite(node: ServiceState, ticket: Ticket, to: SiteId): 
  * precheck that is wrong does not keep it down.
  */
 function lostByMove(node: ServiceState, ticket: Ticket, to: SiteId): string | undefined {
-  const lost = notTakenOver(node, ticket, to).find(({ cause }) => cause === "unable")
+  const all = notTakenOver(node, ticket, to)
+  // If no other service is the cause, the missing prerequisite is a clone or has another ticket.
+  const fatal = all.every(({ cause }) => cause === "prerequisite") ? "prerequisite" : "unable"
+  const lost = all.find(({ cause }) => cause === fatal)
   return lost && `no node of site ${to} is able to run ${lost.name}: ${lost.reason}`
 }
 

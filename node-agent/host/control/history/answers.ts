@@ -5,9 +5,9 @@ import { type Ticket, ticketName, type WallTime, wallTime } from "../../../../pr
 import type { ReportedOverview } from "../../../../protocol/witness/reported-overview.ts"
 import type { CommandResult } from "../../../core/step/effects.ts"
 import { asciiJson } from "../../../core/step/json.ts"
-import { type ProbeQuestion, probeFromHere, probeQuestion } from "../../joining/far-end.ts"
+import { probeFromHere, probeQuestion } from "../../joining/far-end.ts"
 import { wallNow } from "../../kernel/clock.ts"
-import { conflictsHere, type VirtualIp } from "../../kernel/machine-addresses.ts"
+import { conflictsHere } from "../../kernel/machine-addresses.ts"
 import { otherManagers } from "../../kernel/other-managers.ts"
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "../api/instance-requests.ts"
 import type { StatusAnswer } from "../api/local-api.ts"
@@ -17,33 +17,7 @@ import { type PreflightAnswer, type PreflightQuestion, preflightQuestions } from
 import { type HistoryEntry, withStatesAt } from "./history.ts"
 
 /** The queries that a node answers. */
-export type Question =
-  /** `with_states` adds the states at that time. Agents before 0.3.0 ignore it. */
-  | { readonly kind: "history"; readonly since_ms: number; readonly with_states?: boolean }
-  /** `quorumbeat doctor --json`, with these checks or all. */
-  | { readonly kind: "doctor"; readonly only: readonly string[] }
-  /** Why this node's site would not start the services of the ticket, one sentence each. */
-  | { readonly kind: "ticket"; readonly ticket: string }
-  /** Whether the node reaches any host through the interface of this link, numbered from 1 (SPEC G8.6). */
-  | { readonly kind: "reach"; readonly link: number }
-  /** Which of these virtual IPs the machine uses for itself, one sentence each. */
-  | { readonly kind: "addresses"; readonly ips: readonly VirtualIp[] }
-  /** The other cluster managers that run on the machine, for `quorumbeat import apply`. */
-  | { readonly kind: "managers" }
-  /** Tests the path to a machine that is joining. */
-  | ProbeQuestion
-  /** This node's status, as a `NodeReport`. */
-  | { readonly kind: "status" }
-  /** For the dashboard of another site, as a `SiteReport`. */
-  | { readonly kind: "overview" }
-  /** Where the services of this site run. The caller polls, so the status is refreshed more often. */
-  | { readonly kind: "placements" }
-  /** Ends the rehearsal of a site: the operator `by` orders `ticket move` to the site of the asking node. */
-  | { readonly kind: "ticket-return"; readonly ticket: string; readonly by: string }
-  /** For `quorumbeat node remove`: the agent stops, if its node is in standby and owns no service. */
-  | { readonly kind: "leave" }
-  | InstanceRequest
-  | PreflightQuestion
+export type Question = v.InferInput<typeof questionSchema>
 
 export interface NodeReport extends StatusAnswer {
   readonly is_rehearsing: boolean
@@ -78,23 +52,35 @@ export interface HistoryAnswer {
 }
 
 const questionSchema = v.variant("kind", [
+  // `with_states` adds the states at that time. Agents before 0.3.0 ignore it.
   v.object({
     kind: v.literal("history"),
     since_ms: v.pipe(v.number(), v.finite()),
     with_states: v.optional(v.boolean()),
   }),
+  // `quorumbeat doctor --json`, with these checks or all.
   v.object({ kind: v.literal("doctor"), only: v.array(v.pipe(v.string(), v.regex(/^[a-z][a-z-]*$/))) }),
+  // Why this node's site would not start the services of the ticket, one sentence each.
   v.object({ kind: v.literal("ticket"), ticket: v.string() }),
+  // This node's status, as a `NodeReport`.
   v.object({ kind: v.literal("status") }),
+  // For the dashboard of another site, as a `SiteReport`.
   v.object({ kind: v.literal("overview") }),
+  // Where the services of this site run. The caller polls, so the status is refreshed more often.
   v.object({ kind: v.literal("placements") }),
+  // Ends the rehearsal of a site: the operator `by` orders `ticket move` to the site of the asking node.
   v.object({ kind: v.literal("ticket-return"), ticket: v.string(), by: v.string() }),
+  // For `quorumbeat node remove`: the agent stops, if its node is in standby and owns no service.
   v.object({ kind: v.literal("leave") }),
+  // The other cluster managers that run on the machine, for `quorumbeat import apply`.
   v.object({ kind: v.literal("managers") }),
+  // Tests the path to a machine that is joining.
   probeQuestion,
   instanceRequestSchema,
   ...preflightQuestions,
+  // Whether the node reaches any host through the interface of this link, numbered from 1 (SPEC G8.6).
   v.object({ kind: v.literal("reach"), link: v.number() }),
+  // Which of these virtual IPs the machine uses for itself, one sentence each.
   v.object({
     kind: v.literal("addresses"),
     ips: v.array(v.object({ address: v.pipe(v.string(), v.ip()), device: v.optional(v.string()) })),
