@@ -1,22 +1,13 @@
 /** Writes the report of an incident as Markdown. Text from users and nodes is escaped. */
 
 import { oneLine } from "../../../protocol/printable.ts"
+import type { IncidentRow } from "../../../worker/dashboard/pages/incidents.ts"
 import { absenceText, causeText } from "../../../worker/dashboard/timeline/words.ts"
 import { secondText } from "../../verdict/words.ts"
 import type { Related } from "./related.ts"
 
 /** An incident as the witness's API returns it. */
-export interface ReportedIncident {
-  readonly id: string
-  readonly kind: string
-  readonly subject: string
-  readonly state: string
-  readonly severity: string
-  readonly title: string
-  readonly detail: string
-  readonly since_ms: number
-  readonly resolved_at_ms?: number
-  readonly acknowledged_by?: string
+export interface ReportedIncident extends Omit<IncidentRow, "site" | "count"> {
   readonly acknowledged_at_ms?: number
   readonly now: readonly { readonly receiver?: string; readonly text: string }[]
   readonly history: readonly { readonly at_ms: number; readonly receiver?: string; readonly text: string }[]

@@ -13,6 +13,7 @@ import {
 } from "node:crypto"
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs"
 import { type FileHandle, open } from "node:fs/promises"
+import { parseJson } from "../../../protocol/json.ts"
 import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { formatRingKey, parseRingKey, type RingKey } from "./cryptography.ts"
 import { createFileNow } from "./replace.ts"
@@ -47,12 +48,9 @@ export async function loadNodeKey(path: string): Promise<Result<NodeKey, string>
 }
 
 function nodeKeyIn(path: string, text: string): Result<NodeKey, string> {
-  let jwk: JsonWebKey
-  try {
-    jwk = JSON.parse(meaningfulLines(text).join("\n"))
-  } catch {
+  const jwk = parseJson<JsonWebKey>(meaningfulLines(text).join("\n"))
+  if (!jwk)
     return err(`${path}: expected a key in JWK format (JSON); create one with \`quorumbeat keygen FILE\``)
-  }
   if (jwk.kty !== "OKP" || jwk.crv !== "Ed25519" || typeof jwk.d !== "string" || typeof jwk.x !== "string") {
     return err(`${path}: expected an Ed25519 private key; create one with \`quorumbeat keygen FILE\``)
   }

@@ -4,7 +4,7 @@
  */
 import { type AST, ParseError, parseTOML } from "toml-eslint-parser"
 import { err, ok, type Result } from "../../result.ts"
-import type { ConfigPath } from "../errors.ts"
+import { type ConfigError, type ConfigPath, dotted } from "../errors.ts"
 import { adviceOn, reasonFor } from "./advice.ts"
 import { findBrokenLimit } from "./limits.ts"
 
@@ -155,4 +155,24 @@ function noted({ below }: Places, key: string | number, { loc }: AST.HasLocs): P
   const made = { line: loc.start.line, column: loc.start.column + 1, below: new Map() }
   below.set(key, made)
   return made
+}
+
+export interface LocatedError {
+  /** Both start at 1. A missing key is reported at the table that should contain it. */
+  readonly line: number
+  readonly column: number
+  /** The key in dotted form, for example `node[2].links[0]`. Empty if the error concerns the whole file. */
+  readonly key: string
+  /** States the value found and the value expected. */
+  readonly message: string
+}
+
+/** In the order of the file. */
+export function withPlaces(problems: readonly ConfigError[], places: Places): readonly LocatedError[] {
+  const found = problems.map(({ path, message }) => ({
+    ...placeOf(path, places),
+    key: dotted(path),
+    message,
+  }))
+  return found.sort((a, b) => a.line - b.line || a.column - b.column)
 }

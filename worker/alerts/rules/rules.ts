@@ -17,7 +17,7 @@
 import * as v from "valibot"
 import type { ConfigPath } from "../../../protocol/configuration/errors.ts"
 import { dotted, nearest } from "../../../protocol/configuration/errors.ts"
-import { type Places, placeOf, readToml } from "../../../protocol/configuration/toml/toml.ts"
+import { type LocatedError, readToml, withPlaces } from "../../../protocol/configuration/toml/toml.ts"
 import { catalogue, knownEntry } from "../../../protocol/events/catalogue.ts"
 import { listOf } from "../../../protocol/list.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
@@ -151,20 +151,11 @@ export interface RulesDocument {
   readonly rules: AlertRules
   readonly secrets: AlertSecrets
   /** Settings that are valid but probably mistakes (`advice.ts`), in document order. */
-  readonly warnings: readonly RulesError[]
+  readonly warnings: readonly LocatedError[]
 }
 
 export type Route = AlertRules["route"][number]
 export type NamedTime = AlertRules["time"][number]
-
-export interface RulesError {
-  /** Both start at 1. */
-  readonly line: number
-  readonly column: number
-  /** For example `route[1].receivers[0]`; empty if the error is about the whole document. */
-  readonly key: string
-  readonly message: string
-}
 
 /** Defaults for routes. The wait lets an incident about a site replace the incidents about its nodes. */
 export const defaultTimings = {
@@ -186,7 +177,7 @@ export function parseRules(
   policy: TargetPolicy,
   names?: KnownNames,
   partsMax = rulesPartsMax,
-): Result<RulesDocument, readonly RulesError[]> {
+): Result<RulesDocument, readonly LocatedError[]> {
   if (text.length > rulesBytesMax)
     return err([{ line: 1, column: 1, key: "", message: `longer than ${rulesBytesMax} characters` }])
   const toml = readToml(text, partsMax)
@@ -195,10 +186,10 @@ export function parseRules(
   // valibot accepts only objects with the usual prototype.
   const parsed = v.safeParse(documentSchema, structuredClone(toml.value.plain), { message: messageOf })
   const problems = parsed.success ? contradictions(parsed.output, policy) : parsed.issues.map(problemOf)
-  if (!parsed.success || problems.length > 0) return err(located(problems, places))
+  if (!parsed.success || problems.length > 0) return err(withPlaces(problems, places))
   const { rules, secrets } = splitSecrets(parsed.output)
   const advice = adviceOn(rules, secrets.receivers, { policy, names })
-  return ok({ rules, secrets, warnings: located(advice, places) })
+  return ok({ rules, secrets, warnings: withPlaces(advice, places) })
 }
 
 /** Reads the settings of one receiver. Each error starts with its key. Never throws. */
@@ -213,14 +204,7 @@ export function parseReceiver(settings: object, policy: TargetPolicy): Result<Re
   )
 }
 
-function located(problems: readonly Problem[], places: Places): readonly RulesError[] {
-  const found = problems.map(({ path, message }) => {
-    return { ...placeOf(path, places), key: dotted(path), message }
-  })
-  return found.sort((a, b) => a.line - b.line || a.column - b.column)
-}
-
-export function formatRulesError({ line, column, key, message }: RulesError): string {
+export function formatRulesError({ line, column, key, message }: LocatedError): string {
   return `${line}:${column}: ${key === "" ? "" : `${key}: `}${message}`
 }
 

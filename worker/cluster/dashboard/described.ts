@@ -1,6 +1,7 @@
 /** The description of a cluster as the dashboard reads it. */
 import type { ReportedOverview } from "../../../protocol/witness/reported-overview.ts"
 import type { Severity } from "../../../protocol/witness/summaries.ts"
+import type { DescribedPast } from "../../dashboard/timeline/described.ts"
 import type { ShownVerdict } from "../verdicts.ts"
 
 /** The fields of `GET /v1/clusters/:cluster` that the pages use, and those that only the pages get. */
@@ -33,14 +34,9 @@ export interface Described {
     readonly state: string
     readonly last_heard_at_ms?: number
   }[]
-  readonly services: readonly {
-    readonly name: string
-    readonly state: string
-    readonly owner?: number | undefined
-    readonly site?: string | undefined
-  }[]
+  readonly services: DescribedPast["services"]
   readonly incidents: readonly DescribedIncident[]
-  readonly events: readonly DescribedEvent[]
+  readonly events: DescribedPast["events"]
   /** The latest report of each site, however old. */
   readonly reports?: readonly DescribedReport[]
   readonly silences?: readonly { readonly text: string; readonly until: number }[]
@@ -53,15 +49,6 @@ export interface DescribedIncident {
   readonly subject: string
   readonly title: string
   readonly state: string
-}
-
-export interface DescribedEvent {
-  readonly id: string
-  readonly severity: Severity
-  readonly kind: string
-  readonly subject: string
-  readonly detail: string
-  readonly at_ms: number
 }
 
 export interface DescribedReport {

@@ -1,4 +1,6 @@
 /** Reads what the timeline needs from `GET /v1/clusters/:cluster`. */
+
+import type { Severity } from "../../../protocol/witness/summaries.ts"
 import type { WitnessEvent, Witnessed } from "./from-events.ts"
 import { type State, unknown } from "./model.ts"
 
@@ -24,17 +26,10 @@ export interface DescribedPast {
     readonly site?: string | undefined
   }[]
   /** Newest first. */
-  readonly events: readonly {
-    readonly id: string
-    readonly kind: string
-    readonly subject: string
-    readonly severity: "info" | "warning" | "critical"
-    readonly detail: string
+  readonly events: readonly (Omit<WitnessEvent, "at"> & {
+    readonly severity: Severity
     readonly at_ms: number
-    readonly node?: string | undefined
-    readonly site?: string | undefined
-    readonly running?: WitnessEvent["running"]
-  }[]
+  })[]
 }
 
 const states: Readonly<Record<string, State["state"]>> = {

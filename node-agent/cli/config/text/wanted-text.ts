@@ -6,9 +6,9 @@
 import { isSameData } from "../../../../protocol/canonical.ts"
 import { type ConfigPath, dotted, isTable } from "../../../../protocol/configuration/errors.ts"
 import { parseConfig } from "../../../../protocol/configuration/read.ts"
-import { placeOf, readToml } from "../../../../protocol/configuration/toml/toml.ts"
+import { type LocatedError, placeOf, readToml } from "../../../../protocol/configuration/toml/toml.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
-import { type LocatedConfigError, plainOfText, sha256Hex } from "../../../host/files/toml-file.ts"
+import { plainOfText, sha256Hex } from "../../../host/files/toml-file.ts"
 import { kinds } from "../../../resources/kinds.ts"
 import { TomlEditor } from "./toml-editor.ts"
 
@@ -33,11 +33,11 @@ const addedBy: Readonly<Record<string, string>> = {
 }
 
 /** Errors have their places in `wanted`. */
-export function mergedText(active: string, wanted: string): Result<Merged, readonly LocatedConfigError[]> {
+export function mergedText(active: string, wanted: string): Result<Merged, readonly LocatedError[]> {
   const read = readToml(wanted)
   if (read.kind === "error") return err([{ ...read.error, key: "" }])
   const { plain, places } = read.value
-  const errorAt = (path: ConfigPath, message: string): LocatedConfigError => {
+  const errorAt = (path: ConfigPath, message: string): LocatedError => {
     return { ...placeOf(path, places), key: dotted(path), message }
   }
   const source = new TomlEditor(wanted)
