@@ -44,8 +44,12 @@ const decisions: readonly Decision[] = [
     question: "fencing",
     inputs: /\b(hasDevice|condemned(For)?)\(|\bfences\b.*\.some\(/,
     decidedIn: [...inAgent("core/service/coordinator/", "core/coordinator.ts"), "protocol/proof-sheet/"],
-    // These find the fence agents that a machine must have installed.
-    alsoReadBy: inAgent("cli/config/preview/preflight.ts", "cli/joining/fitness.ts"),
+    // These find the fence agents that a machine must have installed, and mistakes in their settings.
+    alsoReadBy: inAgent(
+      "cli/config/preview/preflight.ts",
+      "cli/joining/fitness.ts",
+      "host/control/fence/same-machine.ts",
+    ),
     instead: "planOf, or gradeOf for a file",
     copies: [
       "if (hasDevice(node, lost)) return survived",

@@ -124,7 +124,9 @@ const running = (program: string) => ({
   monitor: [program],
 })
 const fenceWith = (agent: string) =>
-  withConfig({ fences: [{ name: "pdu", agent, parameters: {}, nodes: [{ node: config.nodes[1]?.id }] }] })
+  withConfig({
+    fences: [{ name: "pdu", agent, timeout: 20_000, parameters: {}, nodes: [{ node: config.nodes[1]?.id }] }],
+  })
 const [own, other] = config.nodes.map(({ links }) => links[0]?.host)
 const routed = (device: string) => ({
   programs: Object.fromEntries(

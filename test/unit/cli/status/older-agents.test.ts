@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest"
 import { type NodeStatus, statusOf } from "../../../../node-agent/core/status.ts"
-import { withReasonCodes } from "../../../../node-agent/verdict/older-agents.ts"
+import { codeOfAnswer, withReasonCodes } from "../../../../node-agent/verdict/older-agents.ts"
 import { threatsIn } from "../../../../node-agent/verdict/threats.ts"
 import { siteId } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"
@@ -55,4 +55,9 @@ test("the advice for a node of another site says where to run the command", () =
   expect(threatsIn(withReasonCodes({ ...status, peers, outlook })).threats[0]?.fix).toBe(
     "At site south: quorumbeat node online s1",
   )
+})
+
+test("an older agent's refusal to leave gets its code", () => {
+  expect(codeOfAnswer("it is not in standby, or still runs a service")).toBe("not-idle")
+  expect(codeOfAnswer("the agent is starting")).toBeUndefined()
 })
