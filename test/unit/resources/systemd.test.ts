@@ -22,13 +22,14 @@ const configOf = (unit: string) => ({ kind: "systemd", name: "db", unit, ...limi
 /** The resource is the first of `units`. Jobs exit with `status`. */
 function machineWith(units: ShownUnits, { status = 0, mounted = "", stopTimeout = limit } = {}) {
   const directory = temporaryDirectory()
-  const state = { units, isOwner: true, calls: [] as string[], condition: "" }
+  const state = { units, isOwner: true, calls: [] as string[], words: [] as string[], condition: "" }
   const context: DriverContext = {
     ...contextOf(directory, {
       isActivated: () => state.isOwner,
       nodeResources: () => [configOf("other.service")],
     }),
     async run({ program }) {
+      state.words.push(...program)
       state.calls.push(
         program
           .slice(1)
@@ -114,6 +115,16 @@ it.each<[string, ShownUnits, string, string]>([
     "a skipped target with a busy member",
     { "a.target": { Wants: "db.service" }, ...db({ ActiveState: "activating" }) },
     "failed",
+    "running",
+  ],
+  [
+    "a target with a skipped member",
+    {
+      "a.target": { ...active, Wants: "db.service b.service" },
+      "b.service": { ConditionResult: "no", ConditionTimestamp: "today" },
+      ...db(active),
+    },
+    "running",
     "running",
   ],
   ["a timer between its jobs", { "a.timer": { ...active, Triggers: "db.service" } }, "running", "running"],
@@ -236,6 +247,21 @@ describe("[H6] [SU4] a stop", () => {
     hasProcesses(child.pid)
     await resource.stop("1.1.1")
     expect(child.signalCode).toBe("SIGKILL")
+  })
+
+  it("cannot be replaced by a start", async () => {
+    const { resource, words } = machineWith(db())
+    await resource.stop("1.1.1")
+    expect(words).toContain("--job-mode=replace-irreversibly")
+  })
+
+  it("fails instead of killing a process under SendSIGKILL=no", async () => {
+    const { resource, hasProcesses } = machineWith(db({ SendSIGKILL: "no" }), { stopTimeout: millis(1_500) })
+    const child = spawn("sh", ["-c", "trap '' TERM; echo; exec sleep 60"]).on("exit", () => hasProcesses())
+    onTestFinished(() => void child.kill("SIGKILL"))
+    await once(child.stdout, "data")
+    hasProcesses(child.pid)
+    expect(await failureOf(resource.stop("1.1.1"))).toBe(stillRuns)
   })
 
   it("[SU6] closes the guard until the next start", async () => {

@@ -1,7 +1,8 @@
-import { existsSync } from "node:fs"
+import { existsSync, readdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import type { NodeStatus } from "../../../../../node-agent/core/status.ts"
+import { type Sequence, stopAll } from "../../../../../node-agent/host/control/services/sequence/sequence.ts"
 import type { CommandResource } from "../../../../../node-agent/resources/command/description.ts"
 import { millis } from "../../../../../protocol/units.ts"
 import {
@@ -77,6 +78,27 @@ describe("[S43] notify scripts", () => {
     await see("passing")
     await (await notified({}, gated, directory)).see("passing")
     expect(notes()).toEqual(["BACKUP"])
+  })
+
+  it("a new agent repeats the state", async () => {
+    const { see, notes, directory } = await notified()
+    await see("passing")
+    for (const name of readdirSync(directory))
+      if (name.endsWith(".notified")) writeFileSync(join(directory, name), `${process.ppid + 1} stop`)
+    await (await notified({}, gated, directory)).see("passing")
+    expect(notes()).toEqual(["BACKUP", "BACKUP"])
+  })
+
+  it("the address is removed before the script is called (with mock resources)", async () => {
+    const stopped: string[] = []
+    const members = ["address", "script"].map((name) => ({
+      isProgram: name === "script",
+      resource: { config: { name }, notify: name === "script" ? async () => undefined : undefined },
+      stop: async () => void stopped.push(name),
+    }))
+    const sequence = { service: { name: "web" }, runtimeDirectory: temporaryDirectory(), members }
+    await stopAll(sequence as unknown as Sequence, "1")
+    expect(stopped).toEqual(["address", "script"])
   })
 
   it("a node that boots with a fault calls stop if there is no script for that", async () => {
