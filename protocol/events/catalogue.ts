@@ -21,7 +21,7 @@ export const catalogue = catalogueOf({
     plannedMs: millis(600_000),
   }),
   "node-up": ends(["node-down", "fence-needed", "fence-failed"], "node", "is up"),
-  "node-flapping": happens("warning", "node", "is flapping: it keeps breaking the ring", {
+  "node-flapping": happens("warning", "node", "is flapping: it loses frames or keeps breaking the ring", {
     advice: "Check its cable, interface and switch port. `quorumbeat ping NODE` measures the loss.",
     manual: "operating.md#a-node-is-flapping",
   }),

@@ -8,6 +8,7 @@ import { reasonOf } from "../../protocol/result.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
 import { clients } from "./clients.ts"
 import { bursts } from "./failover/bursts.ts"
+import { pairBursts } from "./failover/pair-bursts.ts"
 import { failover } from "./failover/section.ts"
 import { idle } from "./idle.ts"
 import { largestFile } from "./largest-file.ts"
@@ -16,6 +17,7 @@ import { many } from "./many.ts"
 import { countOption, helpOf, type Option } from "./options.ts"
 import { postgresql } from "./postgresql/section.ts"
 import { qnetd } from "./qnetd.ts"
+import { lossy } from "./ring/lossy.ts"
 import { ringSections } from "./ring/sections.ts"
 import type { Section } from "./section.ts"
 import { metro } from "./sites.ts"
@@ -48,8 +50,10 @@ const sections: readonly Section[] = [
   witnessLoad,
   alertsSection,
   qnetd,
+  pairBursts,
   postgresql,
   ...ringSections,
+  lossy,
   largestFile,
 ]
 const repeatsDefault = 30

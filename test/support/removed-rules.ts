@@ -24,8 +24,8 @@ export const removedRules = {
   leaseFromRetransmission: [
     patch(
       "node-agent/core/ring/detector.ts",
-      "node.ring = { ...ring, outstanding: { token, sendings: sendings + 1, nextAt: next } }",
-      "node.ring = { ...ring, firstSent: now, outstanding: { token, sendings: sendings + 1, nextAt: next } }",
+      "node.ring = { ...ring, outstanding }",
+      "node.ring = { ...ring, firstSent: now, outstanding }",
     ),
   ],
   duplicateTokenRenews: [
@@ -44,9 +44,12 @@ export const removedRules = {
   startsBeforeActivation: [
     patch(
       "node-agent/core/service/activations.ts",
-      "if (!hasQuorum(node, now)) return",
-      "if (node.view?.wasQuorate !== true) return",
+      "mayStart = hasQuorum(node, now)",
+      "mayStart = node.view?.wasQuorate === true",
     ),
+  ],
+  newRightBeforeActivation: [
+    patch("node-agent/core/service/activations.ts", "else if (activation.right !== undefined) ", "else "),
   ],
   earlyForgetsOwner: [
     patch("node-agent/core/replicated/apply.ts", "unstopped: unfenced ?? [],", "unstopped: [],"),

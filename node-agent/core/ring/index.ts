@@ -4,7 +4,7 @@ import type { Frame } from "../../../protocol/frames/frame.ts"
 import { isLinkCheckDue, nextLinkWork, tickLinks } from "../link/links.ts"
 import { type Due, noWakeUp } from "../step/due.ts"
 import type { RingStep } from "./above.ts"
-import { nextWatch, onRingProbeAnswered, ringProbeBase, watchRing } from "./detector.ts"
+import { nextWatch, onRingProbeAnswered, watchRing } from "./detector.ts"
 import { noteAnswer, noteProbeAnswer, noteProbed } from "./flapping.ts"
 import {
   considerOutsiders,
@@ -19,7 +19,7 @@ import {
   onEvidence,
   onJoin,
 } from "./membership.ts"
-import { nextPeerWork, onProbe, onProbeAnswered, onReachability, tickPeers } from "./peers.ts"
+import { nextPeerWork, onProbe, onProbeAnswered, onReachability, ringProbeBase, tickPeers } from "./peers.ts"
 import { callForToken, hasTokenPath, onTokenAck, onTokenWanted, tokenPathOf } from "./token.ts"
 
 /** The ring's frames, except the token, which is handled by all layers. */

@@ -82,7 +82,9 @@ export function unheardOf(node: RingState, peer: Peer, now: Instant): Unheard | 
     return nodes.length === 0 ? undefined : { kind: "heard-only-by", nodes }
   }
   if (!isWithin(heardAt(node, id), now, millis(3 * probeInterval(node)))) return undefined
-  if ((knownSteadiness(node, id)?.unanswered ?? 0) >= silentProbes) return { kind: "does-not-hear-this-node" }
+  const { unanswered = 0, answeredAt } = knownSteadiness(node, id) ?? {}
+  if (unanswered >= silentProbes && !isRecent(node, answeredAt, now))
+    return { kind: "does-not-hear-this-node" }
   if (peer.answered < silentProbes) return undefined
   const missed = members.filter(
     (member) => member !== node.self.id && peer.reaches?.includes(member) === false,

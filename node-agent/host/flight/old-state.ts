@@ -75,6 +75,8 @@ const conversions: readonly Conversion[] = [
   { path: "links.peers.*.links.*", convert: added({ pinged: [] }) },
   { path: "links.peers.*.links.*", convert: renamed({ told: "peerReport" }) },
   { path: "", convert: added({ steadiness: new Map() }) },
+  { path: "steadiness.*.flapping", convert: added({ loss: undefined }) },
+  { path: "ring.outstanding", convert: added({ fastAt: undefined }) },
   { path: "membership", convert: renamed({ accused: "suspected", told: "sent" }) },
   {
     path: "peers.*",

@@ -1,8 +1,8 @@
-// Three nodes on machines of their own. The switch drops 30 % of the datagrams to one of them.
+// Three nodes on machines of their own. The switch drops 30 % of the datagrams to and from one of them.
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { expect, it } from "vitest"
-import { waitFor } from "../../support/cluster/waiting.ts"
+import { now, waitFor } from "../../support/cluster/waiting.ts"
 import { useLab } from "../lab.ts"
 
 const names = ["a1", "a2", "a3"]
@@ -14,9 +14,29 @@ const lab = useLab({
   machines: { interfaces: (host) => [[`10.98.0.${host}/24`]] },
 })
 
-it("[R17] a lossy node is named on every node, held out of the ring, and returns", async () => {
+it("[R17] [R19] a lossy node is named without a restart, held once it drops out, and returns", async () => {
   const { network } = lab.machines
-  network.drop(["a1", "a2"].map((from) => ({ from, to: "a3", percent: 30 })))
+  const { node: owner, epoch } = await lab.cluster.active(30_000)
+  expect(owner).not.toBe("a3")
+  const lossFrom = now()
+  network.drop(
+    ["a1", "a2"].flatMap((other) => [
+      { from: other, to: "a3", percent: 30 },
+      { from: "a3", to: other, percent: 30 },
+    ]),
+  )
+  await waitFor({ what: "the owner names a3", limit: 30_000, interval: 250 }, async () => {
+    const { flapping } = await lab.presentStatusOf(lab.agent(owner))
+    return flapping?.find(({ node }) => node === "a3")
+  })
+  const named = Math.round(now() - lossFrom)
+  await sleep(30_000)
+  const gap = Math.round(lab.cluster.ledger.longestGap(lossFrom, now()))
+  console.log(`named after ${named} ms; longest gap between writes ${gap} ms`)
+  expect((await lab.cluster.active(30_000)).epoch).toBe(epoch)
+  network.unplug("a3")
+  await sleep(2_000)
+  network.plug("a3")
   for (const name of names) {
     const isHeld = async () => {
       const { flapping } = await lab.presentStatusOf(lab.agent(name))

@@ -1,5 +1,6 @@
 /** SPEC R17: a node that keeps breaking the ring is named and held back, unless the others need it. */
 import { expect, test } from "vitest"
+import { probesAll } from "../../../node-agent/core/ring/flapping.ts"
 import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import type { HostStatus } from "../../../node-agent/host/control/messages.ts"
@@ -11,6 +12,7 @@ import { exposition } from "../../../protocol/exposition.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { configOf, type LayoutName } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"
+import { pauseByIdleNode, runLossyNode } from "./lossy-node.ts"
 
 /** Nodes in `older` keep no record of their peers, like agents of 0.2.0. Node 1 runs the service. */
 function started(layout: LayoutName = "1x3", older: readonly number[] = []): World {
@@ -48,20 +50,65 @@ function disturbance(world: World, time: number) {
   return { memberships: installed() - before, gap }
 }
 
+/** Loss alone breaks no ring (SPEC R19), so the node's link also fails for a second. */
+function loseAndDropOut(world: World, id: number, share?: number): void {
+  loseInbound(world, id, share)
+  world.run(6_000)
+  loseInbound(world, id, 1)
+  world.run(1_000)
+  loseInbound(world, id, share)
+}
+
 function withHeld(id: number, layout?: LayoutName): World {
   const world = started(layout)
-  loseInbound(world, id)
-  world.run(30_000)
+  loseAndDropOut(world, id)
+  world.run(20_000)
   expect(statusAt(world, id).flapping).toMatchObject([{ held: true }])
   return world
 }
 
-test("[R17] without holds, a lossy node keeps breaking the ring and interrupting the service", () => {
-  const world = started("1x3", [1, 2, 3])
-  loseInbound(world, 3)
-  const { memberships, gap } = disturbance(world, 60_000)
-  expect(memberships).toBeGreaterThan(20)
-  expect(gap).toBeGreaterThan(0)
+test.each([
+  ["1x3", 0.05, 1],
+  ["1x3", 0.5, 2],
+  ["1x2", 0.05, 3],
+  ["1x2", 0.5, 2],
+] as const)(
+  "[R19] %s, an idle node loses %d: it is named, and the owner is undisturbed",
+  (layout, share, seed) => {
+    const { world, namedAfter, ...seen } = runLossyNode(layout, share, seed, 30_000)
+    expect(seen).toEqual({ off: 0, restarts: 0, unnamedAgain: 0, wrongAlerts: 0 })
+    expect(namedAfter).toBeLessThanOrEqual(10_000)
+    world.lossy.clear()
+    world.run(80_000)
+    for (const id of world.hosts.keys())
+      expect([statusAt(world, id).flapping, probesAll(world.core(id))]).toEqual([[], false])
+    expect(world.violations).toEqual([])
+  },
+)
+
+test("[R19] a lossy owner is replaced", () => {
+  const world = started()
+  loseInbound(world, 1)
+  world.run(20_000)
+  expect([membersAt(world, 2), world.active("ledger")]).toEqual(["2,3", [2]])
+})
+
+test("[R17] a node that is only late, or restarts, starts no survey", () => {
+  const world = started()
+  for (let count = 0; count < 20; count++) {
+    world.freeze(3)
+    world.run(60 + 3 * count)
+    world.thaw(3)
+    world.run(310)
+  }
+  world.kill(3)
+  world.start(3)
+  world.run(3_000)
+  expect([1, 2, 3].filter((id) => probesAll(world.core(id)))).toEqual([])
+})
+
+test("[L9] the death of a node that runs nothing does not pause the service of a majority", () => {
+  expect([1, 2, 3, 4].map(pauseByIdleNode)).toEqual([0, 0, 0, 0])
 })
 
 test.each([
@@ -73,7 +120,7 @@ test.each([
 ])("[R17] node $lossy loses $share, older agents $older: it is held, named, and returns", (each) => {
   const { lossy, share, older } = each
   const world = started("1x3", older)
-  loseInbound(world, lossy, share)
+  loseAndDropOut(world, lossy, share)
   world.run(40_000)
   expect(disturbance(world, 40_000)).toEqual({ memberships: 0, gap: 0 })
   const newer = [1, 2, 3].filter((id) => !older.some((old) => old === id))
@@ -139,7 +186,7 @@ test("[R17] the metrics name a flapping node, and the next failure is unknown wh
 
 test("[R17] one node of a pair is let in before the witness's vote runs out", () => {
   const world = started("1x2")
-  loseInbound(world, 2)
+  loseAndDropOut(world, 2)
   world.run(40_000)
   expect(disturbance(world, 10_000)).toEqual({ memberships: 0, gap: 0 })
   world.witnessUp = false
@@ -157,7 +204,7 @@ test("[R17] the probation doubles after a relapse", () => {
     return Math.round((world.now - now) / 10_000)
   }
   expect(probation()).toBe(1)
-  loseInbound(world, 3)
+  loseAndDropOut(world, 3)
   world.run(20_000)
   expect(probation()).toBe(2)
 })

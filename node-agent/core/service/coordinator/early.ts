@@ -5,7 +5,7 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { Instant } from "../../../../protocol/units.ts"
 import { assignsEarly } from "../../../../protocol/version.ts"
-import { hasQuorum, quorumUntil } from "../../quorum/rights.ts"
+import { awaitsOnlyOldLeases, hasQuorum } from "../../quorum/rights.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import { ringVersion } from "../../ring/token.ts"
 import { nameOf } from "../../step/step.ts"
@@ -15,13 +15,6 @@ import type { ServiceState } from "../state.ts"
 import type { Placement } from "./placement.ts"
 import type { Reason } from "./reasons.ts"
 import { startsAfter } from "./sequence.ts"
-
-/** Whether the view has a majority of its own, and lacks nothing for quorum but its `activateAt`. */
-export function awaitsOnlyOldLeases(node: ServiceState, now: Instant): boolean {
-  const { view } = node
-  if (view === undefined || now >= view.activateAt || (quorumUntil(node) ?? now) <= now) return false
-  return view.standing.kind === "majority-alone"
-}
 
 /** Whether the end of the old leases is all that the takeover waits for, and fences every possible owner. */
 export function mayAssignEarly(

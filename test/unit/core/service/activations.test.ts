@@ -129,13 +129,11 @@ describe("renewing", () => {
 })
 
 describe("a new membership", () => {
-  test("[L9] does not raise a deadline before activateAt, but what is left of the old one is used", () => {
+  test("[L9] extends the deadline of an owner that continues before activateAt", () => {
     const node = running()
     if (node.view !== undefined) node.view = { ...node.view, installedAt: at(1050), activateAt: at(1200) }
     renew(node, 1500)
-    expect(kinds(tick(node, 1100))).toEqual([])
-    expect(activation(node)).toMatchObject({ phase: "running", right: { deadline: 1400 } })
-    expect(kinds(tick(node, 1200))).toEqual(["lease 1500"])
+    expect(kinds(tick(node, 1100))).toEqual(["lease 1500"])
     expect(activation(node)).toMatchObject({ phase: "running", right: { deadline: 1500 } })
   })
 })
