@@ -47,9 +47,23 @@ function marginRemoved(config: ClusterConfig): string | undefined {
   return world.violations[0]
 }
 
+/** [L2] The owner retransmits a token that the others have handled. It is cut off, and the token returns late. */
+function lastTokenLate(config: ClusterConfig): string | undefined {
+  const world = formed(config)
+  world.runUntil(() => world.core(1).ring?.holding !== undefined, 1_000)
+  world.cuts.add("2>1")
+  world.slowed.set("3>1/0", () => 130)
+  const handled = world.core(3).ring?.handled
+  world.runUntil(() => world.core(3).ring?.handled !== handled, 1_000)
+  for (const id of [2, 3]) world.cut(1, id)
+  world.run(2_000)
+  return world.violations[0]
+}
+
 const play = (config: ClusterConfig) => ownerDies(formed(config))
 
 export const earlySchedules = {
+  "last-token-late": { layout: "1x3", config: { ...gated, timings: {} }, play: lastTokenLate },
   "early-gate": { layout: "1x3", config: gated, play },
   "early-margin": { layout: "1x3", config: withMargin, play },
   "early-old-margin": { layout: "1x3", config: { ...oneSite(5), ...withMargin }, play: marginRemoved },
