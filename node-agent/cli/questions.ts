@@ -1,5 +1,6 @@
 /** Queries to the agents of other nodes, which the local agent forwards (SPEC LN13). */
 import { setTimeout as sleep } from "node:timers/promises"
+import { codeOfAnswer } from "../../protocol/released-texts.ts"
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { nodeId } from "../../protocol/units.ts"
 import type { NodeStatus } from "../core/status.ts"
@@ -8,7 +9,6 @@ import type { AskCommand } from "../core/step/events.ts"
 import type { Question } from "../host/control/history/answers.ts"
 import { waitingFor } from "../host/kernel/progress.ts"
 import { CommandFailure } from "../processes/output.ts"
-import { codeOfAnswer } from "../verdict/older-agents.ts"
 import { askCore } from "./agent-client.ts"
 
 type Peer = Pick<NodeStatus["peers"][number], "id" | "name" | "state">

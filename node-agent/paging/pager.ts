@@ -14,7 +14,7 @@
  * incidents that it announced. A cluster without a witness always pages from its nodes.
  */
 
-import { receiverIn } from "../../protocol/events/recorded.ts"
+import { receiverIn } from "../../protocol/released-texts.ts"
 import { type WallTime, wallTime } from "../../protocol/units.ts"
 import type { Group, RoutingContext } from "../../worker/alerts/groups.ts"
 import type { PlacedEvent } from "../../worker/alerts/incident.ts"

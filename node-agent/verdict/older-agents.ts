@@ -1,8 +1,5 @@
-/**
- * Agents before 0.3.0 send reasons only as sentences, and may still be running after an upgrade. Their
- * sentences can no longer change, so this is the one place that recovers codes from them. Any other sentence
- * gets no code and is only shown.
- */
+/** Adds the codes that older agents do not send. They may still be running after an upgrade. */
+import { codeInReason, standbyInReason } from "../../protocol/released-texts.ts"
 import type { Threat } from "../core/outlook.ts"
 import { type Reason, releasedWords } from "../core/service/coordinator/reasons.ts"
 import type { NodeStatus, ServiceEntry } from "../core/status.ts"
@@ -15,36 +12,16 @@ export function withReasonCodes(status: NodeStatus): NodeStatus {
 
 function codeOf({ reason, reason_code }: ServiceEntry): Pick<ServiceEntry, "reason_code" | "reason_nodes"> {
   if (reason === undefined || reason_code !== undefined) return {}
-  const [, unfenced] = /^no proof that (.+) stopped: quorumbeat fence confirm$/.exec(reason) ?? []
-  if (unfenced !== undefined) return { reason_code: "needs-confirmation", reason_nodes: unfenced.split(", ") }
-  if (reason.includes("is not the only node with data")) return { reason_code: "conflicting-data" }
   const codes = Object.keys(releasedWords) as Reason["code"][]
-  return { reason_code: codes.find((code) => releasedWords[code] === reason) }
+  return codeInReason(reason) ?? { reason_code: codes.find((code) => releasedWords[code] === reason) }
 }
 
-const inStandby = /\S+(?= is in standby)/g
-
 function excludedIn({ reason }: ServiceEntry): Pick<ServiceEntry, "excluded"> {
-  const nodes = reason?.match(inStandby)
+  const nodes = standbyInReason(reason)
   return nodes ? { excluded: nodes.map((node) => ({ node, code: "standby" })) } : {}
 }
 
 function withStandby(threat: Threat): Threat {
-  const standby = threat.reason.match(inStandby)
+  const standby = standbyInReason(threat.reason)
   return standby === null ? threat : { standby, ...threat }
-}
-
-/** Whether an error of the agent's socket says that the agent is too old for the command. */
-export function isUnknownCommand(error: string): boolean {
-  return error === "not a command"
-}
-
-/** Whether the error of `askNode` says that the agent is too old for the question. */
-export function isUnknownQuestion(error: string): boolean {
-  return error.endsWith("this agent does not know the question")
-}
-
-/** Agents before 0.4.0 refuse to leave without a code. */
-export function codeOfAnswer(error: string): string | undefined {
-  return error === "it is not in standby, or still runs a service" ? "not-idle" : undefined
 }

@@ -1,6 +1,6 @@
 /** An operator's command in plain words, from the form in which a node's history records it. */
 
-import { recordedCommand } from "../../protocol/events/recorded.ts"
+import { recordedCommand } from "../../protocol/released-texts.ts"
 
 const phrases: Readonly<Record<string, (subject: string, target: string) => string>> = {
   "service-start": (service) => `start ${service}`,

@@ -2,8 +2,9 @@
  * Finds machines that cannot run the profile `energy` or `fast` (SPEC LC10). An agent checks this itself at
  * startup; before a live change of the profile, every agent is asked.
  */
+
+import { isUnknownQuestion } from "../../../protocol/released-texts.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
-import { isUnknownQuestion } from "../../verdict/older-agents.ts"
 import { obstaclesToFast } from "../../verdict/profile.ts"
 import { fetchStatus } from "../agent-client.ts"
 import type { Row } from "../doctor/doctor.ts"

@@ -1,7 +1,7 @@
 /** Runs the operations that users request on the dashboard, and reports the outcome. */
 import { execFile } from "node:child_process"
-import { remarksOfAcceptance } from "../../../protocol/events/recorded.ts"
 import { oneLine } from "../../../protocol/printable.ts"
+import { remarksOfAcceptance } from "../../../protocol/released-texts.ts"
 import { commandPhrase } from "../../../worker/dashboard/command-words.ts"
 import type { ActionResult } from "../../../worker/dashboard/view.ts"
 import type { CommandResult } from "../../core/step/effects.ts"

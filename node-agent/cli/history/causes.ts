@@ -3,7 +3,7 @@
  * second, and these entries are often a few ms apart.
  */
 
-import { ownerIn, recordedCommand } from "../../../protocol/events/recorded.ts"
+import { ownerIn, recordedCommand } from "../../../protocol/released-texts.ts"
 import type { HistoryEntry } from "../../host/control/history/history.ts"
 
 export interface Roles {

@@ -1,7 +1,7 @@
 /** Selects what belongs to an incident: the episodes with its subject at its time, and their entries. */
 import { endsOf } from "../../../protocol/events/catalogue.ts"
 import { interruptions } from "../../../protocol/events/interruptions.ts"
-import { namesIn } from "../../../protocol/events/recorded.ts"
+import { namesIn } from "../../../protocol/released-texts.ts"
 import { type Episode, episodesIn } from "../../../worker/dashboard/timeline/episodes.ts"
 import { type Layout, membersOf, type Past, siteOfNode } from "../../../worker/dashboard/timeline/model.ts"
 import type { HistoryLine } from "../history/merge.ts"

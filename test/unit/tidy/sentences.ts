@@ -7,9 +7,7 @@ const inFolder = (folder: string, ...names: readonly string[]): readonly string[
 
 const exceptions = [
   // What released agents send or have stored cannot be reworded any more.
-  "node-agent/verdict/older-agents.ts",
-  "worker/cluster/dashboard/older-agents.ts",
-  "protocol/events/recorded.ts",
+  "protocol/released-texts.ts",
   // These read the output of other programs and services.
   ...inFolder("node-agent/cli", "command-line/system-errors", "doctor/checks/interfaces", "explain/messages"),
   ...inFolder("node-agent/cli", "import/pacemaker/xml", "qnetd/running"),

@@ -1,7 +1,7 @@
 /** Finds the receivers of an incident, including those of its escalation steps. Pure. */
 
 import type { EventKind } from "../../../protocol/events/catalogue.ts"
-import { receiverIn } from "../../../protocol/events/recorded.ts"
+import { receiverIn } from "../../../protocol/released-texts.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import type { Incident } from "../incident.ts"

@@ -5,8 +5,15 @@
 import type { Line, NodeRow, Overview, ServiceRow, SiteRow } from "../../dashboard/overview.ts"
 import { agoText } from "../../dashboard/words.ts"
 import type { Described } from "./described.ts"
-import { fromAfar } from "./older-agents.ts"
-import { hasIncident, isReporting, overviewsAbout, type Source, type Sources, sourcesOf } from "./sources.ts"
+import {
+  fromAfar,
+  hasIncident,
+  isReporting,
+  overviewsAbout,
+  type Source,
+  type Sources,
+  sourcesOf,
+} from "./sources.ts"
 import { verdictAtWitness } from "./verdict.ts"
 import { ballots, hasVote, nodeLine, siteLine, witnessRow } from "./votes.ts"
 

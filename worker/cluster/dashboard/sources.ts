@@ -1,5 +1,5 @@
-/** Which of the sites' reports describe the present, and which of them speak for the cluster. Pure. */
 import { conditions } from "../../../protocol/losses.ts"
+import { withNames } from "../../../protocol/released-texts.ts"
 import type { ReportedOverview } from "../../../protocol/witness/reported-overview.ts"
 import { firstFew, inWords } from "../../../protocol/wording.ts"
 import type { Described, DescribedIncident, DescribedReport } from "./described.ts"
@@ -80,4 +80,9 @@ export function hasIncident({ incidents }: Sources, subject: string, kind?: stri
 /** `a`, `a and b`, `a, b and c`, or `a, b and 5 more`. */
 export function enumerated(names: readonly string[]): string {
   return names.length > 3 ? firstFew(names, 2) : inWords(names)
+}
+
+/** A current agent names its node and site itself. */
+export function fromAfar(text: string, { name, report }: Source, { nameOf }: Sources): string {
+  return report === undefined || report.overview?.isNamed ? text : withNames(text, name, nameOf(report.node))
 }

@@ -7,8 +7,7 @@ import { answers, type Condition } from "../../../protocol/losses.ts"
 import type { Problem, ServiceRow, Verdict } from "../../dashboard/overview.ts"
 import { conditionOfState } from "../../dashboard/overview.ts"
 import { agoText, sinceText } from "../../dashboard/words.ts"
-import { fromAfar } from "./older-agents.ts"
-import { enumerated, hasIncident, type Sources } from "./sources.ts"
+import { enumerated, fromAfar, hasIncident, type Sources } from "./sources.ts"
 import { holdersText } from "./votes.ts"
 
 type Words = Pick<Verdict, "condition" | "sentence" | "why" | "fix" | "problems">

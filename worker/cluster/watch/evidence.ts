@@ -9,7 +9,7 @@
  */
 
 import { knownEntry, knownKind } from "../../../protocol/events/catalogue.ts"
-import { linkNumberIn } from "../../../protocol/events/recorded.ts"
+import { linkNumberIn } from "../../../protocol/released-texts.ts"
 import type { NodeId, SiteId, WallTime } from "../../../protocol/units.ts"
 import type { ReportedVerdict } from "../../../protocol/witness/reported-verdict.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"

@@ -1,6 +1,6 @@
 /** Who changed what, newest first. */
 
-import { remarksOfAcceptance } from "../../../protocol/events/recorded.ts"
+import { remarksOfAcceptance } from "../../../protocol/released-texts.ts"
 import { commandPhrase } from "../command-words.ts"
 import { type Element, h } from "../element.ts"
 import { time } from "../time.ts"

@@ -1,7 +1,7 @@
 /** Each time that a service did not run: for how long, how well that is known, and why. */
 
-import { recordedCommand } from "../../../protocol/events/recorded.ts"
 import type { StartSteps } from "../../../protocol/events/start-steps.ts"
+import { recordedCommand } from "../../../protocol/released-texts.ts"
 import { type Lane, membersOf, type Past, type PastCommand, type PastEvent, type Span } from "./model.ts"
 
 export type Cause =

@@ -1,6 +1,6 @@
 /** The witness's audit log in words. */
 
-import { silenceReasonIn } from "../../../protocol/events/recorded.ts"
+import { silenceReasonIn } from "../../../protocol/released-texts.ts"
 import type { ChangeRow } from "../../dashboard/pages/changes.ts"
 
 /** In the format of the API. */

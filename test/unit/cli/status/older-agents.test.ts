@@ -2,8 +2,9 @@
 
 import { expect, test } from "vitest"
 import { type NodeStatus, statusOf } from "../../../../node-agent/core/status.ts"
-import { codeOfAnswer, withReasonCodes } from "../../../../node-agent/verdict/older-agents.ts"
+import { withReasonCodes } from "../../../../node-agent/verdict/older-agents.ts"
 import { threatsIn } from "../../../../node-agent/verdict/threats.ts"
+import { codeOfAnswer } from "../../../../protocol/released-texts.ts"
 import { siteId } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"
 import { at, nodeInView } from "../../core/node-builder.ts"
