@@ -22,3 +22,13 @@ export function reasonOf(cause: unknown): string {
 export function codeOf(cause: unknown): string | undefined {
   return cause instanceof Error && "code" in cause ? String(cause.code) : undefined
 }
+
+/** Runs calls that the kernel may refuse. Returns the reason if one fails, otherwise `undefined`. */
+export function attempt(work: () => void): string | undefined {
+  try {
+    work()
+    return undefined
+  } catch (cause) {
+    return reasonOf(cause)
+  }
+}

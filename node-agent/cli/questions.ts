@@ -1,5 +1,3 @@
-/** Queries to the agents of other nodes, which the local agent forwards (SPEC LN13). */
-import { setTimeout as sleep } from "node:timers/promises"
 import { codeOfAnswer } from "../../protocol/released-texts.ts"
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { nodeId } from "../../protocol/units.ts"
@@ -7,6 +5,7 @@ import type { NodeStatus } from "../core/status.ts"
 import type { CommandResult } from "../core/step/effects.ts"
 import type { AskCommand } from "../core/step/events.ts"
 import type { Question } from "../host/control/history/answers.ts"
+import { pollUntil } from "../host/kernel/poll.ts"
 import { waitingFor } from "../host/kernel/progress.ts"
 import { CommandFailure } from "../processes/output.ts"
 import { askCore } from "./agent-client.ts"
@@ -18,12 +17,8 @@ const [turnTimeout, turnInterval] = [5_000, 50]
 
 /** The agent asks a node one question at a time, and an open dashboard asks one every second. */
 async function askInTurn(runtimeDirectory: string, command: AskCommand): Promise<CommandResult> {
-  const deadline = performance.now() + turnTimeout
-  for (;;) {
-    const result = await askCore(runtimeDirectory, command)
-    if (result.kind !== "refused" || result.reason !== "busy" || performance.now() > deadline) return result
-    await sleep(turnInterval)
-  }
+  const hadTurn = (result: CommandResult) => result.kind !== "refused" || result.reason !== "busy"
+  return pollUntil(() => askCore(runtimeDirectory, command), hadTurn, turnTimeout, turnInterval)
 }
 
 /** The answer as JSON, or a sentence that says why there is none. Does not wait for a node that is down. */

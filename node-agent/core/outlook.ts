@@ -8,6 +8,7 @@
 import type { Instant } from "../../protocol/units.ts"
 import { type FailureForecast, worstOf } from "../../protocol/verdict.ts"
 import { type Failure, failuresOf, runningIn } from "./forecast/failures.ts"
+import type { Trouble } from "./forecast/impact.ts"
 import { withPacing } from "./forecast/pacing.ts"
 import { type PathRisk, pathRisksOf } from "./forecast/path-risks.ts"
 import { type FailoverReason, failoverText } from "./forecast/reasons.ts"
@@ -35,18 +36,12 @@ export interface ServiceOutlook {
   readonly doubts?: readonly Pick<Threat, "loss" | "reason" | "cause">[]
 }
 
-export interface Threat {
+export interface Threat extends Omit<Trouble, "reason"> {
   /** A node, `site NAME` or `the witness`. */
   readonly loss: string
   readonly reason: string
   /** The reason as data. Agents before 0.4.0 do not send it. */
   readonly cause?: FailoverReason | undefined
-  /** The threat follows from the configuration, so there is nothing to repair. */
-  readonly by_design: boolean
-  /** Nodes that could take over if they were not in standby. Left out if there are none. */
-  readonly standby?: readonly string[] | undefined
-  /** The failover would take place, but perhaps without all writes. Left out otherwise. */
-  readonly loses_writes?: true | undefined
 }
 
 /** Part of the status. Older agents do not send it. */

@@ -8,7 +8,7 @@ import { zoned } from "../../protocol/configuration/address.ts"
 import { isAddressOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../protocol/configuration/scope.ts"
-import { reasonOf } from "../../protocol/result.ts"
+import { attempt, reasonOf } from "../../protocol/result.ts"
 import { serviceName } from "../../protocol/units.ts"
 import type { ServiceState } from "../core/service/state.ts"
 import { writeLogLine } from "./control/log-writer.ts"
@@ -18,7 +18,7 @@ import { addressesOfServices, gatedServices, virtualIpsAnywhere } from "./gated-
 import { wallNow } from "./kernel/clock.ts"
 import type { Gate, GatedServices } from "./kernel/gate/gate.ts"
 import { InterfaceWatch } from "./kernel/interface-watch.ts"
-import { attempt, type Native } from "./kernel/native.ts"
+import type { Native } from "./kernel/native.ts"
 import { recoverAddresses, type UnmarkedOptions } from "./unmarked-addresses.ts"
 
 interface Options extends UnmarkedOptions {

@@ -15,8 +15,9 @@ import {
   wallTime,
 } from "../../protocol/units.ts"
 import { sessionNonceBytes } from "../core/link/hello.ts"
-import type { ReportedPhase, View } from "../core/quorum/state.ts"
+import type { View } from "../core/quorum/state.ts"
 import { viewOf } from "../core/recovery/new-view.ts"
+import type { ReportedPhase } from "../core/replicated/messages.ts"
 import type { OrderedState, ServiceRecord } from "../core/replicated/state.ts"
 import { type Hypothesis, hypothesisOf, withChange, withStart } from "../core/service/plan/hypothesis.ts"
 import { initialNode } from "../core/start.ts"

@@ -4,12 +4,13 @@
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import { zoned } from "../../protocol/configuration/address.ts"
+import { attempt } from "../../protocol/result.ts"
 import { readAddressRecord } from "../host/files/address-record.ts"
 import { restoreMark } from "../host/kernel/address-changes.ts"
 import { OldAddresses } from "../host/kernel/gate/old-addresses.ts"
 import { findTables } from "../host/kernel/gate/tables.ts"
 import { unmarkedHoldersOf } from "../host/kernel/interface.ts"
-import { attempt, loadNative, type Native } from "../host/kernel/native.ts"
+import { loadNative, type Native } from "../host/kernel/native.ts"
 import { directoriesIn, recordGate } from "./gate-watcher.ts"
 import { exitStatus, failure, print } from "./output.ts"
 

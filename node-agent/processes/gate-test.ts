@@ -3,9 +3,10 @@
  * runs its packet test, and prints the result as JSON. The namespace ends with the process.
  */
 import { existsSync } from "node:fs"
+import { attempt } from "../../protocol/result.ts"
 import { serviceName } from "../../protocol/units.ts"
 import { Gate } from "../host/kernel/gate/gate.ts"
-import { attempt, loadNative, type Native } from "../host/kernel/native.ts"
+import { loadNative, type Native } from "../host/kernel/native.ts"
 
 export async function gateTest(): Promise<number> {
   const native = await loadNative()

@@ -7,7 +7,7 @@ import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { defaultPaths } from "../../protocol/default-paths.ts"
-import { reasonOf } from "../../protocol/result.ts"
+import { attempt, reasonOf } from "../../protocol/result.ts"
 import { readAddressRecord } from "../host/files/address-record.ts"
 import { readDocument } from "../host/files/configuration-document.ts"
 import { readGateRecord, writeGateRecord } from "../host/files/gate-record.ts"
@@ -20,7 +20,7 @@ import {
   restoreClosedGate,
 } from "../host/kernel/gate/closed-gate.ts"
 import { findTables, generationOf } from "../host/kernel/gate/tables.ts"
-import { attempt, loadNative, type Native } from "../host/kernel/native.ts"
+import { loadNative, type Native } from "../host/kernel/native.ts"
 import { NetlinkSocket, netlinkNetfilter } from "../host/kernel/netlink.ts"
 import { exitStatus, print } from "./output.ts"
 

@@ -1,12 +1,14 @@
 /** Submits one step of a change to the agent, and waits until it is active (SPEC LC). */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NextStep } from "../../../protocol/configuration/cluster.ts"
 import type { SiteId } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { documentOf } from "../../host/files/configuration-document.ts"
+import { pollUntil } from "../../host/kernel/poll.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { CommandFailure, exitStatus, failure, print } from "../../processes/output.ts"
-import { afterOtherChange, askCore, fetchStatus, Refusal } from "../agent-client.ts"
+import { CommandFailure, failure, print } from "../../processes/output.ts"
+import { afterOtherChange, askCore, fetchFreshStatus, fetchStatus, Refusal } from "../agent-client.ts"
 import type { Step } from "./steps.ts"
 
 export interface Order {
@@ -114,33 +116,23 @@ function announceActive({ to }: Step, { configuration: { version, checksum } }: 
   return true
 }
 
-/** Timeout in ms for a new status. The agent refreshes it at least once a second. */
-const statusTimeout = 5_000
-
 /** A status from after this call. */
 export async function freshStatus(runtimeDirectory: string): Promise<NodeStatus> {
-  const from = performance.now()
-  for (;;) {
-    const asked = performance.now()
-    const { status, age_ms: age } = await fetchStatus(runtimeDirectory, "often")
-    if (asked - age >= from) return status
-    if (asked - from > statusTimeout)
-      throw new CommandFailure(
-        exitStatus.unreachable,
-        "the agent is not updating its status: see quorumbeat status",
-      )
-    await sleep(50)
-  }
+  return (await fetchFreshStatus(runtimeDirectory)).status
 }
 
 /** Resolves without quorum after `timeout`, because the agent then reports what is wrong. */
 export async function awaitQuorum(runtimeDirectory: string, timeout: number): Promise<NodeStatus> {
-  return waitingFor("this node to have quorum", async () => {
-    const deadline = performance.now() + timeout
-    for (;;) {
-      const status = await freshStatus(runtimeDirectory)
-      if (status.membership === "operational" && status.rights.voice.held) return status
-      if (performance.now() > deadline) return status
-    }
-  })
+  const isQuorate = ({ membership, rights }: NodeStatus) => membership === "operational" && rights.voice.held
+  return awaitStatus("this node to have quorum", runtimeDirectory, timeout, isQuorate)
+}
+
+/** The first status for which the condition holds, or the last one before the timeout. */
+export function awaitStatus(
+  what: string,
+  runtimeDirectory: string,
+  timeout: number,
+  holds: (status: NodeStatus) => boolean,
+): Promise<NodeStatus> {
+  return waitingFor(what, () => pollUntil(() => freshStatus(runtimeDirectory), holds, timeout, 0))
 }

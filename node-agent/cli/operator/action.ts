@@ -82,9 +82,12 @@ async function confirmedOn(
   runtimeDirectory: string,
 ): Promise<void> {
   if (basis === undefined || !hasTerminal()) return confirmed(risk)
-  const before = basis((await fetchFreshStatus(runtimeDirectory)).status)
+  const before = basis((await fetchFreshStatus(runtimeDirectory, exitStatus.failed)).status)
   await confirmed(risk)
-  if (before === undefined || basis((await fetchFreshStatus(runtimeDirectory)).status) !== before)
+  if (
+    before === undefined ||
+    basis((await fetchFreshStatus(runtimeDirectory, exitStatus.failed)).status) !== before
+  )
     throw failure("the situation has changed; nothing was done")
 }
 

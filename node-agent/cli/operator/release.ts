@@ -4,9 +4,11 @@
  * The in-sync set outlives the service. It is first reduced to the last primary, because only that node will
  * have the writes made outside the cluster if the service is added again.
  */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { type NodeId, serviceName } from "../../../protocol/units.ts"
 import type { ServiceEntry } from "../../core/status.ts"
+import { pollUntil } from "../../host/kernel/poll.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
 import { CommandFailure, failure, print } from "../../processes/output.ts"
 import { askCore, commandAgent, fetchConfiguration, fetchStatus, Refusal } from "../agent-client.ts"
@@ -64,12 +66,8 @@ export async function removeWithReplicas(
 
 /** The agents stop their replicas a moment after the removal. */
 async function settled(look: () => Promise<readonly NodeCopy[]>): Promise<readonly NodeCopy[]> {
-  const deadline = performance.now() + settleTimeout
-  for (; ; await sleep(poll)) {
-    const copies = await look()
-    const isStopping = copies.some(({ copy }) => copy?.role === "standby" && copy.isRunning)
-    if (!isStopping || performance.now() > deadline) return copies
-  }
+  const isStopping = ({ copy }: NodeCopy) => copy?.role === "standby" && copy.isRunning
+  return pollUntil(look, (copies) => !copies.some(isStopping), settleTimeout, poll)
 }
 
 /** One line for each node. Only a stopped standby whose writes the last primary has is called dispensable. */

@@ -9,7 +9,7 @@ import { changeLines } from "../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { departedDetail } from "../../core/recovery/install.ts"
 import type { NodeStatus } from "../../core/status.ts"
-import { waitingFor } from "../../host/kernel/progress.ts"
+import { pollUntil } from "../../host/kernel/poll.ts"
 import { clusterFactsIn } from "../../preview/cluster-model.ts"
 import { evacuationObstacle } from "../../preview/moves.ts"
 import { modelOfStatus } from "../../preview/site-model.ts"
@@ -22,7 +22,7 @@ import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { noteConfiguration } from "../config/apply.ts"
 import { makeSteps } from "../config/apply-steps.ts"
-import { awaitQuorum, freshStatus } from "../config/ordering.ts"
+import { awaitQuorum, awaitStatus, freshStatus } from "../config/ordering.ts"
 import { nameSitesBehind } from "../config/other-sites.ts"
 import { failoverChanges } from "../config/preview/next-failure.ts"
 import type { Step } from "../config/steps.ts"
@@ -166,10 +166,16 @@ async function retire(node: NodeConfig, runtimeDirectory: string): Promise<boole
       ({ name, owner, state }) => owner === node.name || (moving.includes(name) && state !== "running"),
     )
   let progressAt = performance.now()
-  const moved = await until(`the services to leave ${node.name}`, runtimeDirectory, moveTimeout, (status) => {
-    if (waiting(status).some(({ state, down }) => !down && state !== "failed")) progressAt = performance.now()
-    return waiting(status).length === 0 || performance.now() - progressAt > quorumTimeout
-  })
+  const moved = await awaitStatus(
+    `the services to leave ${node.name}`,
+    runtimeDirectory,
+    moveTimeout,
+    (status) => {
+      if (waiting(status).some(({ state, down }) => !down && state !== "failed"))
+        progressAt = performance.now()
+      return waiting(status).length === 0 || performance.now() - progressAt > quorumTimeout
+    },
+  )
   const [stuck] = waiting(moved)
   if (stuck !== undefined) {
     await commandAgent(runtimeDirectory, { kind: "node-online", node: node.id })
@@ -181,14 +187,11 @@ async function retire(node: NodeConfig, runtimeDirectory: string): Promise<boole
   for (const { name, owner } of moved.services) if (moving.includes(name)) print(`${name} runs on ${owner}`)
   print(`stopping the agent of ${node.name}`)
   const peer = { ...node, state: "alive" as const }
-  let answer = await askNode(runtimeDirectory, peer, { kind: "leave" })
+  const ask = () => askNode(runtimeDirectory, peer, { kind: "leave" })
   // The node judges by its last status, which may be a second old.
-  for (let tries = 0; answer.code === "not-idle" && tries < 10; tries += 1) {
-    await sleep(500)
-    answer = await askNode(runtimeDirectory, peer, { kind: "leave" })
-  }
+  const answer = await pollUntil(ask, ({ code }) => code !== "not-idle", failoverTimeout, 500)
   const isGone = (status: NodeStatus) => status.ring !== undefined && !isMember(status, node)
-  const end = await until(
+  const end = await awaitStatus(
     `${node.name} to leave the cluster`,
     runtimeDirectory,
     answer.kind === "ok" ? moveTimeout : 0,
@@ -206,22 +209,6 @@ async function retire(node: NodeConfig, runtimeDirectory: string): Promise<boole
       detail === departedDetail &&
       !moved.events.some((each) => each.id === id),
   )
-}
-
-/** The first status for which the condition holds, or the last one before the timeout. */
-function until(
-  what: string,
-  runtimeDirectory: string,
-  timeout: number,
-  holds: (status: NodeStatus) => boolean,
-): Promise<NodeStatus> {
-  const deadline = performance.now() + timeout
-  return waitingFor(what, async () => {
-    for (;;) {
-      const status = await freshStatus(runtimeDirectory)
-      if (holds(status) || performance.now() > deadline) return status
-    }
-  })
 }
 
 /** `fence` is called if the node to remove may still run a service. It rejects, or the step is repeated. */

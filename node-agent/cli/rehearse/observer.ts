@@ -1,12 +1,8 @@
-/** Follows services through the statuses of agents, and measures the gap of each switchover. */
-import { setTimeout as sleep } from "node:timers/promises"
 import type { Result } from "../../../protocol/result.ts"
 import type { NodeStatus } from "../../core/status.ts"
-import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { type Placements, placementsIn, type ServicePlacement } from "../../host/control/api/rehearsal.ts"
 import type { Question } from "../../host/control/history/answers.ts"
-import { CommandFailure, exitStatus } from "../../processes/output.ts"
-import { fetchStatus } from "../agent-client.ts"
+import { fetchFreshStatus } from "../agent-client.ts"
 import { askNode } from "../questions.ts"
 
 export interface Switchover {
@@ -23,11 +19,6 @@ export interface Observation {
   /** The services at the other site. Empty if it was not asked or did not answer. */
   readonly there: readonly ServicePlacement[]
 }
-
-/** In ms. */
-const pollInterval = 20
-/** In ms. A status arrives at least once a second, unless the real-time process hangs. */
-const refreshTimeout = 5_000
 
 export class Observer {
   readonly #runtimeDirectory: string
@@ -47,7 +38,7 @@ export class Observer {
 
   /** Takes a fresh local status. Also asks `site` unless `ticket` is held here. */
   async observe(away?: { readonly site: string; readonly ticket: string }): Promise<Observation> {
-    const answer = await freshStatus(this.#runtimeDirectory)
+    const answer = await fetchFreshStatus(this.#runtimeDirectory)
     const { status } = answer
     const here = this.#note(placementsIn(answer), answer.asked)
     if (away === undefined || holdsTicket(status, away.ticket)) return { status, here, there: [] }
@@ -83,17 +74,4 @@ export class Observer {
 
 export function holdsTicket({ rights }: NodeStatus, name: string): boolean {
   return rights.mandates.find(({ ticket }) => ticket === name)?.held ?? true
-}
-
-/** A status that is newer than the call, with the time of the request that returned it. */
-export async function freshStatus(
-  runtimeDirectory: string,
-): Promise<StatusAnswer & { readonly asked: number }> {
-  const from = performance.now()
-  for (let asked = from; asked < from + refreshTimeout; asked = performance.now()) {
-    const answer = await fetchStatus(runtimeDirectory, "often")
-    if (asked - answer.age_ms >= from) return { ...answer, asked }
-    await sleep(pollInterval)
-  }
-  throw new CommandFailure(exitStatus.unreachable, "the agent's real-time process has stopped reporting")
 }

@@ -7,12 +7,18 @@ import type { NodeReport } from "../../host/control/history/answers.ts"
 import { type Survey, type Trip, tripsOf } from "../../preview/rehearsal.ts"
 import { CommandFailure, exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
 import { duration } from "../../verdict/words.ts"
-import { agentOption, fetchConfiguration, fetchStatus, OlderAgent } from "../agent-client.ts"
+import {
+  agentOption,
+  fetchConfiguration,
+  fetchFreshStatus,
+  fetchStatus,
+  OlderAgent,
+} from "../agent-client.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { uninterrupted } from "../interruption.ts"
 import { askNode } from "../questions.ts"
-import { freshStatus, type Switchover } from "./observer.ts"
+import type { Switchover } from "./observer.ts"
 import { refusalsOf, whyNotHere } from "./refusals.ts"
 import { RoundTrip, type TripOptions } from "./round-trip.ts"
 
@@ -96,7 +102,7 @@ async function surveyOf(runtimeDirectory: string, isOnlyOneHere: boolean): Promi
     if (answer.kind === "ok" && answer.value.is_rehearsing)
       obstacles.push(`another rehearsal is running on ${peer.name}`)
   }
-  return { config, own: await freshStatus(runtimeDirectory), others, obstacles }
+  return { config, own: await fetchFreshStatus(runtimeDirectory), others, obstacles }
 }
 
 function planned(survey: Survey<StatusAnswer>, name: string | undefined): Report {

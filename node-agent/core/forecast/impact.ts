@@ -31,6 +31,7 @@ export interface Impact extends Omit<ServiceForecast, "service" | "reason"> {
 /** Why a service would stay down. */
 export interface Trouble extends Pick<Impact, "standby" | "loses_writes"> {
   readonly reason: FailoverReason
+  /** It follows from the configuration, so there is nothing to repair. */
   readonly by_design: boolean
 }
 

@@ -7,8 +7,9 @@ import {
   type NodeId,
   stretched,
 } from "../../../protocol/units.ts"
-import type { ReportedPhase, View } from "../quorum/state.ts"
+import type { View } from "../quorum/state.ts"
 import { causeOf } from "../replicated/cause.ts"
+import type { ReportedPhase } from "../replicated/messages.ts"
 import type { Ring } from "../ring/state.ts"
 import { checksIn } from "../service/checks/reports.ts"
 import type { ServiceState } from "../service/state.ts"

@@ -2,9 +2,10 @@
  * The control process is a child of the real-time process. It drops the settings that only the ring needs,
  * because every service, hook and fence agent that it starts inherits its priority and limits.
  */
+
 import { execFileSync } from "node:child_process"
 import { getPriority, setPriority } from "node:os"
-import { reasonOf } from "../../../protocol/result.ts"
+import { attempt } from "../../../protocol/result.ts"
 
 /** SCHED_FIFO needs no reset, because the kernel does not pass it on (reset-on-fork). */
 export function takeNormalPriority(): void {
@@ -16,10 +17,6 @@ export function takeNormalPriority(): void {
  * without blocking. Returns the reason if that fails.
  */
 export function liftRealtimeLimit(): string | undefined {
-  try {
-    execFileSync("prlimit", [`--pid=${process.pid}`, "--rttime=unlimited"], { stdio: "ignore" })
-    return undefined
-  } catch (cause) {
-    return reasonOf(cause)
-  }
+  const options = [`--pid=${process.pid}`, "--rttime=unlimited"]
+  return attempt(() => execFileSync("prlimit", options, { stdio: "ignore" }))
 }

@@ -8,9 +8,10 @@ import { closeSync } from "node:fs"
 import { isIPv6 } from "node:net"
 import { ipv6Groups } from "../../../protocol/configuration/address.ts"
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
+import { attempt } from "../../../protocol/result.ts"
 import { indexOfName } from "../kernel/interface.ts"
 import type { InterfaceId } from "../kernel/interface-watch.ts"
-import { attempt, int32, type Native, NativeFailure } from "../kernel/native.ts"
+import { int32, type Native, NativeFailure } from "../kernel/native.ts"
 import { type FilterProgram, instructionBytes } from "./socket-filter.ts"
 
 /** The DSCP class that routers see: EF for links within a site, CS6 for links between sites. */

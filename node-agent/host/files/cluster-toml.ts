@@ -43,10 +43,5 @@ export async function replaceConfigFile(path: string, document: string): Promise
   if (text === undefined) return "the document cannot be read"
   const current = await readFile(path, "utf8").catch(() => undefined)
   if (current === text) return undefined
-  try {
-    await replaceFile(path, text, { mode: 0o644, survives: "content" })
-    return undefined
-  } catch (cause) {
-    return reasonOf(cause)
-  }
+  return replaceFile(path, text, { mode: 0o644, survives: "content" }).then(() => undefined, reasonOf)
 }

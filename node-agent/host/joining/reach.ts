@@ -2,12 +2,13 @@
  * Tests whether datagrams of the ring's maximum size reach a port, so that firewalls and a small MTU are
  * detected before a node joins.
  */
+
 import { createSocket, type Socket } from "node:dgram"
 import { once } from "node:events"
 import { connect, isIPv6 } from "node:net"
-import { setTimeout as sleep } from "node:timers/promises"
 import { datagramBytesMax } from "../../../protocol/frames/frame.ts"
 import { codeOf } from "../../../protocol/result.ts"
+import { pollUntil } from "../kernel/poll.ts"
 
 export interface Place {
   readonly host: string
@@ -22,12 +23,7 @@ const arrivalTimeout = 4_000
 
 /** Waits for a probe. */
 export async function becomesTrue(poll: () => Promise<boolean>): Promise<boolean> {
-  const deadline = performance.now() + arrivalTimeout
-  while (performance.now() < deadline) {
-    if (await poll()) return true
-    await sleep(200)
-  }
-  return false
+  return pollUntil(poll, Boolean, arrivalTimeout)
 }
 
 /** Counts the probe datagrams that arrive at a port where no agent is listening. */

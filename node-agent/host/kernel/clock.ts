@@ -7,6 +7,7 @@
  * The wall clock is for display.
  */
 import { type BothClocks, handedOver, tickMax } from "../../../protocol/handover.ts"
+import { attempt } from "../../../protocol/result.ts"
 import {
   type AdjustedInstant,
   adjustedInstant,
@@ -21,7 +22,7 @@ import {
   wallTime,
 } from "../../../protocol/units.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
-import { attempt, type Native } from "./native.ts"
+import type { Native } from "./native.ts"
 
 /** CLOCK_MONOTONIC. */
 export function monotonicNow(): AdjustedInstant {

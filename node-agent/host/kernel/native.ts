@@ -110,16 +110,6 @@ const typeNames: Readonly<Record<NativeType, string>> = {
   bytes: "void *",
 }
 
-/** Runs calls that the kernel may refuse. Returns the reason if one fails, otherwise `undefined`. */
-export function attempt(work: () => void): string | undefined {
-  try {
-    work()
-    return undefined
-  } catch (cause) {
-    return reasonOf(cause)
-  }
-}
-
 /** A C `int` for calls that read or write one. Little-endian, like both supported platforms. */
 export function int32(value: number): Buffer {
   const bytes = Buffer.alloc(4)

@@ -13,8 +13,9 @@
 import { openSync, readdirSync, readFileSync, writeSync } from "node:fs"
 import { stat } from "node:fs/promises"
 import { setPriority } from "node:os"
+import { attempt } from "../../../protocol/result.ts"
 import { kernelTick } from "./clock.ts"
-import { attempt, type Native, type NativeFunction } from "./native.ts"
+import type { Native, NativeFunction } from "./native.ts"
 
 export type Scheduling = "fifo" | "nice" | "plain"
 

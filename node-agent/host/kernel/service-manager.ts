@@ -4,10 +4,12 @@
  *
  * Nothing blocks on systemd. A message that does not fit in its queue is resent with the next status.
  */
+
+import { attempt } from "../../../protocol/result.ts"
 import { elapsed, type Instant, type Millis, millis } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { holdText } from "../../core/step/start-hold.ts"
-import { attempt, type Native } from "./native.ts"
+import type { Native } from "./native.ts"
 
 /**
  * The agent is ready once the node is in a ring, even alone. After this time it reports ready anyway, because

@@ -7,7 +7,8 @@
 import { type ChildProcess, spawn } from "node:child_process"
 import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from "node:fs"
 import { Socket } from "node:net"
-import { attempt, type Native } from "../kernel/native.ts"
+import { attempt } from "../../../protocol/result.ts"
+import type { Native } from "../kernel/native.ts"
 
 /** Maximum size of an output file in bytes. */
 const fileMax = 256 * 1024

@@ -2,9 +2,10 @@
  * Finds and kills processes through /proc. A PID is only unique together with the start time. Zombies are
  * treated as dead, because in a container they may never be reaped.
  */
+
 import { readdirSync, readFileSync } from "node:fs"
-import { setTimeout as sleep } from "node:timers/promises"
 import { readOptional } from "../kernel/optional-files.ts"
+import { pollUntil } from "../kernel/poll.ts"
 
 export interface ProcessStat {
   readonly pid: number
@@ -100,9 +101,5 @@ export function sendSignal(target: number, signal: NodeJS.Signals | 0): boolean 
 }
 
 async function isGroupEmpty(group: number, timeout: number): Promise<boolean> {
-  for (let waited = 0; groupMembers(group).length > 0; waited += pollInterval) {
-    if (waited >= timeout) return false
-    await sleep(pollInterval)
-  }
-  return true
+  return pollUntil(() => groupMembers(group).length === 0, Boolean, timeout, pollInterval)
 }

@@ -5,7 +5,8 @@
  * Processes are read asynchronously, because one that waits for a disk can block its readers.
  */
 import { readdir, readFile, readlink } from "node:fs/promises"
-import { attempt, type Native } from "../kernel/native.ts"
+import { attempt } from "../../../protocol/result.ts"
+import type { Native } from "../kernel/native.ts"
 import { readOptional } from "../kernel/optional-files.ts"
 import { readOnce } from "../kernel/readings.ts"
 import { parseStat } from "./processes.ts"

@@ -5,14 +5,14 @@
  */
 
 import type { ResourceConfig, VirtualIp } from "../../../protocol/configuration/cluster.ts"
-import { reasonOf } from "../../../protocol/result.ts"
+import { attempt, reasonOf } from "../../../protocol/result.ts"
 import { type AdjustedInstant, adjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import { isRenewed } from "../../host/files/lease.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import { findInterface, interfaceOfNetwork, type NetworkInterface } from "../../host/kernel/interface.ts"
-import { attempt, loadNative, type Native } from "../../host/kernel/native.ts"
+import { loadNative, type Native } from "../../host/kernel/native.ts"
 import { readingOnce, readOnceInThisTurn } from "../../host/kernel/readings.ts"
 import { NotBegun } from "../../host/programs/outcome.ts"
 import type { DriverContext, Right } from "../context.ts"

@@ -1,6 +1,7 @@
 /** Which copies of a virtual IP on this machine are the agent's to keep and to remove (SPEC G8.4). */
 import { isLinkLocal, zoned } from "../../../protocol/configuration/address.ts"
 import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
+import { attempt } from "../../../protocol/result.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import { addAddress, dropWaiting, removeAddress, restoreMark } from "../../host/kernel/address-changes.ts"
 import {
@@ -9,7 +10,7 @@ import {
   type NetworkInterface,
   unmarkedHoldersOf,
 } from "../../host/kernel/interface.ts"
-import { attempt, type Native } from "../../host/kernel/native.ts"
+import type { Native } from "../../host/kernel/native.ts"
 import { readingOnce } from "../../host/kernel/readings.ts"
 import type { DriverContext } from "../context.ts"
 

@@ -10,6 +10,7 @@ import { close } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
 import { sameBytes } from "../../../protocol/bytes.ts"
 import { addressBytes, addressText } from "../../../protocol/configuration/address.ts"
+import { attempt } from "../../../protocol/result.ts"
 import { filterSocket } from "../../host/datagrams/native-socket.ts"
 import { decide, passAll, passNone, sentFrom } from "../../host/datagrams/socket-filter.ts"
 import {
@@ -18,7 +19,7 @@ import {
   interfaceAt,
   type NetworkInterface,
 } from "../../host/kernel/interface.ts"
-import { attempt, type Native, NativeFailure } from "../../host/kernel/native.ts"
+import { type Native, NativeFailure } from "../../host/kernel/native.ts"
 import {
   arpProtocol,
   Claims,

@@ -4,11 +4,13 @@
  *
  * The steps are aimed at the interface index 0. No interface has it, so the kernel refuses each of them.
  */
+
+import { attempt } from "../../../protocol/result.ts"
 import { type AdjustedInstant, elapsed, millis } from "../../../protocol/units.ts"
 import { addAddress } from "../../host/kernel/address-changes.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import type { NetworkInterface, PrefixedAddress } from "../../host/kernel/interface.ts"
-import { attempt, type Native } from "../../host/kernel/native.ts"
+import type { Native } from "../../host/kernel/native.ts"
 import { Announcer } from "./announcer.ts"
 import { Duplicates } from "./duplicates.ts"
 import { Neighbours } from "./neighbours.ts"

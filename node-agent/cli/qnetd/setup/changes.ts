@@ -1,9 +1,6 @@
-/** The changes of Corosync's configuration on one node: plan, edit, and confirm. Each can be repeated. */
-import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
 import { ok, type Result } from "../../../../protocol/result.ts"
-import { elapsed } from "../../../../protocol/units.ts"
-import { monotonicNow } from "../../../host/kernel/clock.ts"
+import { pollUntil } from "../../../host/kernel/poll.ts"
 import { failure, succeeded } from "../../../processes/output.ts"
 import {
   hasTwoNode,
@@ -104,10 +101,5 @@ export async function becomesTrue(
   condition: () => boolean | Promise<boolean>,
   limit = waitMax,
 ): Promise<boolean> {
-  const began = monotonicNow()
-  while (!(await condition())) {
-    if (elapsed(began, monotonicNow()) > limit) return false
-    await sleep(250)
-  }
-  return true
+  return pollUntil(condition, Boolean, limit)
 }

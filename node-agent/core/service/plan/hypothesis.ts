@@ -9,9 +9,9 @@ import {
   type ServiceName,
   type Ticket,
 } from "../../../../protocol/units.ts"
-import type { ReportedPhase, View } from "../../quorum/state.ts"
+import type { View } from "../../quorum/state.ts"
 import { applyOrdered, withCommand } from "../../replicated/apply.ts"
-import type { Message } from "../../replicated/messages.ts"
+import type { Message, ReportedPhase } from "../../replicated/messages.ts"
 import type { Assignment, Phase } from "../../replicated/state.ts"
 import type { OperatorCommand } from "../../step/events.ts"
 import { withEntry } from "../../step/step.ts"

@@ -1,6 +1,6 @@
 /** Services that are not what the cluster made them: strays, failed stops, manual changes (SPEC S39). */
 import type { ServiceName } from "../../../../protocol/units.ts"
-import type { ReportedPhase } from "../../quorum/state.ts"
+import type { ReportedPhase } from "../../replicated/messages.ts"
 import { nameOf } from "../../step/step.ts"
 import type { ServiceState } from "../state.ts"
 

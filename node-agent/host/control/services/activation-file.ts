@@ -3,12 +3,13 @@
  * activation. The next control process reads it. If it finds `starting` or `stopping`, the operation was
  * interrupted, and it stops the service.
  */
+
 import { readFileSync, statSync } from "node:fs"
 import { uptime } from "node:os"
 import { join } from "node:path"
 import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
-import { reasonOf } from "../../../../protocol/result.ts"
+import { attempt } from "../../../../protocol/result.ts"
 import type { NodeId, ServiceName } from "../../../../protocol/units.ts"
 import { removeQuietly, replaceFileNow } from "../../files/replace.ts"
 import { wallNow } from "../../kernel/clock.ts"
@@ -32,15 +33,8 @@ export function writeActivation(
   activation: Activation,
 ): string | undefined {
   const path = activationPath(directory, service)
-  try {
-    replaceFileNow(path, `${activation.epoch}\n${activation.phase}\n${marked}\n`, {
-      mode: 0o600,
-      survives: "nothing",
-    })
-    return undefined
-  } catch (cause) {
-    return reasonOf(cause)
-  }
+  const text = `${activation.epoch}\n${activation.phase}\n${marked}\n`
+  return attempt(() => replaceFileNow(path, text, { mode: 0o600, survives: "nothing" }))
 }
 
 /** Returns `undefined` if no activation is recorded. */

@@ -2,9 +2,10 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import { hasPrograms, virtualIpsOf } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { attempt } from "../../../../protocol/result.ts"
 import { kinds } from "../../../resources/kinds.ts"
 import { addressesWithNewConnections } from "../../kernel/connections.ts"
-import { attempt, loadNative } from "../../kernel/native.ts"
+import { loadNative } from "../../kernel/native.ts"
 
 /**
  * The time before the first look, in ms. The gate has to drop SYNs by then. A program may be in a container,

@@ -5,8 +5,9 @@
  * (`commands.ts`). After an error from any method, the tables must be created again.
  */
 import { addressBytes } from "../../../../protocol/configuration/address.ts"
+import { attempt } from "../../../../protocol/result.ts"
 import type { AdjustedInstant, ServiceName } from "../../../../protocol/units.ts"
-import { attempt, type Native, NativeFailure } from "../native.ts"
+import { type Native, NativeFailure } from "../native.ts"
 import { NetlinkSocket, netlinkNetfilter } from "../netlink.ts"
 import { byVersion } from "./address-rules.ts"
 import { type CommandSender, command } from "./commands.ts"

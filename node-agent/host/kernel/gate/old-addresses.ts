@@ -4,9 +4,10 @@
  */
 import { addressText, isLinkLocal, unzoned, zoned } from "../../../../protocol/configuration/address.ts"
 import { deviceShape } from "../../../../protocol/configuration/values.ts"
+import { attempt } from "../../../../protocol/result.ts"
 import { dropWaiting, removeAddress } from "../address-changes.ts"
 import { addressEntries, type Holder, holdersOf, nameOfIndex } from "../interface.ts"
-import { attempt, type Native } from "../native.ts"
+import type { Native } from "../native.ts"
 
 export type GateLog = (level: "warn" | "error", event: string, fields: Record<string, string>) => void
 

@@ -7,8 +7,9 @@
  */
 import { assert } from "../../../../protocol/assert.ts"
 import { addressBytes } from "../../../../protocol/configuration/address.ts"
+import { attempt } from "../../../../protocol/result.ts"
 import { after, millis, wallTime } from "../../../../protocol/units.ts"
-import { attempt, int32 } from "../native.ts"
+import { int32 } from "../native.ts"
 import type { NetlinkSocket } from "../netlink.ts"
 import { type CommandSender, command } from "./commands.ts"
 import {
