@@ -9,11 +9,13 @@
  * power is off. With `action = "reboot"` the node is turned on again afterwards. That step may fail, because
  * it does not matter for fencing.
  */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { canonicalJson } from "../../../../protocol/canonical.ts"
-import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
+import type { ClusterConfig, FenceDevice } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
-import { type AdjustedInstant, type Millis, millis, type NodeId } from "../../../../protocol/units.ts"
+import { type AdjustedInstant, type Millis, millis, type NodeId, nodeId } from "../../../../protocol/units.ts"
+import type { NodeStatus } from "../../../core/status.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEvent } from "../messages.ts"
@@ -84,10 +86,10 @@ export class FenceDevices {
       else for (const id of this.#members.keys()) device.recheck(id)
   }
 
-  /** Takes the names of the ring's current members. */
-  see(members: readonly string[]): void {
+  /** A peer is alive while it is in the ring of its site, so the plugs of other sites are compared too. */
+  see(peers: readonly Pick<NodeStatus["peers"][number], "id" | "state">[]): void {
     const before = this.#members
-    const ids = this.#config.nodes.filter(({ name }) => members.includes(name)).map(({ id }) => id)
+    const ids = peers.filter(({ state }) => state === "alive").map(({ id }) => nodeId(id))
     this.#members = new Map(ids.map((id) => [id, before.get(id) ?? Symbol()]))
     for (const id of ids) if (!before.has(id)) for (const device of this.#devices) device.recheck(id)
   }
@@ -121,7 +123,7 @@ export class FenceDevices {
       addressing: () => addressing(device, this.#config.nodes),
       sameMachineAs: (node, target) => sameMachineAs(this.#config, device, node, target),
       presence: (node) => this.#members.get(node),
-      lossTime: () => 2 * this.#config.timings.lease + lossMargin,
+      lossTime: () => lossTime(this.#config),
       report: (node, problem) =>
         this.#note({ kind: "fence-device-checked", device: device.name, node, problem }),
     })
@@ -220,4 +222,8 @@ async function failuresOf(
   return outcomes.flatMap((outcome, index) =>
     outcome.kind === "ok" ? [] : [`${devices[index]?.config.name}: ${outcome.error}`],
   )
+}
+
+function lossTime({ sites, timings }: ClusterConfig): number {
+  return 2 * timings.lease + lossMargin + (sites.length > 1 ? timings.wanSilent : 0)
 }

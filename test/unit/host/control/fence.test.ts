@@ -173,14 +173,14 @@ it("[S42] a wrong plug is found by the regular check, and the device is still us
 it("[S42] a plug that is off while its node stays a member confirms nothing until it was on", async () => {
   let isOff = true
   const { fence, devices, calls, problems } = rack([shared], () => (isOff ? ok("off") : undefined))
-  devices.see(["a1", "a3"])
+  devices.see([{ id: 3, state: "alive" }])
   devices.start()
   await eventually(() => calls.length === 3)
   // a3 has really lost power, and a2 joins after the check.
-  devices.see(["a1", "a2"])
+  devices.see([{ id: 2, state: "alive" }])
   await eventually(() => problems().length > 0, 20_000)
   expect(problems()).toEqual([expect.stringMatching(/^pdu 2: .*off while the node was running/)])
-  devices.see(["a1"])
+  devices.see([{ id: 2, state: "down" }])
   expect([await fence(2), await fence(3)]).toEqual([expect.stringContaining("check the plug"), "confirmed"])
   isOff = false
   expect(await fence(2)).toBe("confirmed")
