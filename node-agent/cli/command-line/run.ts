@@ -1,7 +1,7 @@
 /** Runs a command for a user: shows progress, and turns a failure into a message and an exit status. */
 
 import { constants } from "node:os"
-import { showProgress } from "../../host/kernel/progress.ts"
+import { showProgress } from "../../host/kernel/waiting/progress.ts"
 import { complain, exitStatus } from "../../processes/output.ts"
 import { EditFailure } from "../config/text/edit-failure.ts"
 import { failureOf, withAdvice } from "./system-errors.ts"

@@ -1,7 +1,7 @@
 /** A change is active when this site has ordered it. The other sites follow, unless something is wrong. */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NodeStatus } from "../../core/status.ts"
-import { waitingFor } from "../../host/kernel/progress.ts"
+import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { CommandFailure, print } from "../../processes/output.ts"
 import { fetchStatus } from "../agent-client.ts"
 

@@ -8,7 +8,7 @@ import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-ad
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { ok, type Result } from "../../../protocol/result.ts"
 import { conflictsHere, type VirtualIp } from "../../host/kernel/machine-addresses.ts"
-import { waitingFor } from "../../host/kernel/progress.ts"
+import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { failure, print } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { fetchStatus } from "../agent-client.ts"

@@ -5,7 +5,7 @@ import { discoveryPort } from "../../../protocol/configuration/ports.ts"
 import type { Answer } from "../../host/joining/discovery/messages.ts"
 import { devicesWithoutCarrier } from "../../host/joining/discovery/networks.ts"
 import { Search } from "../../host/joining/discovery/search.ts"
-import { waitingFor } from "../../host/kernel/progress.ts"
+import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { exitStatus, failure } from "../../processes/output.ts"
 import { command } from "../command-line/parse.ts"
 

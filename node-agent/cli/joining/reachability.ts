@@ -16,7 +16,7 @@ import {
 } from "../../host/joining/reach.ts"
 import type { Path, Welcome } from "../../host/joining/server.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
-import { waitingFor } from "../../host/kernel/progress.ts"
+import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { failure, print, succeeded } from "../../processes/output.ts"
 import { wanText } from "../config/text/site-text.ts"
 

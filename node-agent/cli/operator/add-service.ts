@@ -5,7 +5,7 @@ import type { ClusterConfig, ServiceConfig } from "../../../protocol/configurati
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
-import { waitingFor } from "../../host/kernel/progress.ts"
+import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { type CommandFailure, exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { resolveAlias } from "../../resources/systemd/systemctl.ts"

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import { ok, reasonOf } from "../../../protocol/result.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
-import { waitingFor } from "../../host/kernel/progress.ts"
+import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../processes/output.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { disableUnit } from "../../resources/systemd/systemctl.ts"

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import type { RingKeyStatus } from "../../core/link/rotation-status.ts"
-import { waitingFor } from "../../host/kernel/progress.ts"
+import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { exitStatus, failure, print } from "../../processes/output.ts"
 import { agentOption, commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"

@@ -9,7 +9,7 @@ import {
   spareThresholds,
 } from "../../../protocol/configuration/spare-links.ts"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
-import { waitingFor } from "../../host/kernel/progress.ts"
+import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { exitStatus, usageFailure } from "../../processes/output.ts"
 import { agentOption, fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { command } from "../command-line/parse.ts"

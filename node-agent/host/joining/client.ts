@@ -2,7 +2,7 @@
 import type { TLSSocket } from "node:tls"
 import { codeOf, err, ok, type Result } from "../../../protocol/result.ts"
 import { https } from "../http/node-http.ts"
-import { waitingFor } from "../kernel/progress.ts"
+import { waitingFor } from "../kernel/waiting/progress.ts"
 import type { FarEnd } from "./far-end.ts"
 import type { NewNode } from "./new-node.ts"
 import type { Place } from "./reach.ts"

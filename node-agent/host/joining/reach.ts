@@ -8,7 +8,7 @@ import { once } from "node:events"
 import { connect, isIPv6 } from "node:net"
 import { datagramBytesMax } from "../../../protocol/frames/frame.ts"
 import { codeOf } from "../../../protocol/result.ts"
-import { pollUntil } from "../kernel/poll.ts"
+import { pollUntil } from "../kernel/waiting/poll.ts"
 
 export interface Place {
   readonly host: string

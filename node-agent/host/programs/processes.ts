@@ -5,7 +5,7 @@
 
 import { readdirSync, readFileSync } from "node:fs"
 import { readOptional } from "../kernel/optional-files.ts"
-import { pollUntil } from "../kernel/poll.ts"
+import { pollUntil } from "../kernel/waiting/poll.ts"
 
 export interface ProcessStat {
   readonly pid: number

@@ -10,7 +10,7 @@ import type { Trust } from "../http/dialer.ts"
 import type { PostFault } from "../http/faults.ts"
 import { type HttpAnswer, HttpClient } from "../http/http-post.ts"
 import { monotonicNow } from "../kernel/clock.ts"
-import { waitingFor } from "../kernel/progress.ts"
+import { waitingFor } from "../kernel/waiting/progress.ts"
 import { checkAnswer } from "./answers.ts"
 import { isPinned } from "./certificate-pin.ts"
 

@@ -9,7 +9,7 @@ import { checksOn } from "../../../core/step/check.ts"
 import type { NodeReport } from "../../../host/control/history/answers.ts"
 import { type Checklist, checkMachine, type MachineFinding } from "../../../host/control/preflight/check.ts"
 import { questionsFor } from "../../../host/control/preflight/questions.ts"
-import { waitingFor } from "../../../host/kernel/progress.ts"
+import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
 import { fetchStatus } from "../../agent-client.ts"
 import { askNode } from "../../questions.ts"
 

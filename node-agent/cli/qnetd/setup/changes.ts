@@ -1,6 +1,6 @@
 import * as v from "valibot"
 import { ok, type Result } from "../../../../protocol/result.ts"
-import { pollUntil } from "../../../host/kernel/poll.ts"
+import { pollUntil } from "../../../host/kernel/waiting/poll.ts"
 import { failure, succeeded } from "../../../processes/output.ts"
 import {
   hasTwoNode,

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto"
 import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
-import { waitingFor } from "../../../host/kernel/progress.ts"
+import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
 import { fetchWitness } from "../../../host/witness/api.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../../../processes/output.ts"
 

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import packageJson from "../../../../package.json" with { type: "json" }
 import { err, ok, type Result } from "../../../../protocol/result.ts"
-import { waitingFor } from "../../../host/kernel/progress.ts"
+import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
 import { bearer, fetchWitness, refusalOf } from "../../../host/witness/api.ts"
 import { fetchReach, requestInvitation } from "../../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../../host/witness/keys.ts"

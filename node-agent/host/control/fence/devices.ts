@@ -12,7 +12,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { canonicalJson } from "../../../../protocol/canonical.ts"
-import type { ClusterConfig, FenceDevice } from "../../../../protocol/configuration/cluster.ts"
+import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import { type AdjustedInstant, type Millis, millis, type NodeId, nodeId } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
@@ -224,6 +224,7 @@ async function failuresOf(
   )
 }
 
-function lossTime({ sites, timings }: ClusterConfig): number {
-  return 2 * timings.lease + lossMargin + (sites.length > 1 ? timings.wanSilent : 0)
+function lossTime({ nodes, timings }: FenceConfig): number {
+  const hasSites = nodes.some(({ site }) => site !== nodes[0]?.site)
+  return 2 * timings.lease + lossMargin + (hasSites ? timings.wanSilent : 0)
 }

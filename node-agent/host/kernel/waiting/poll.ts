@@ -1,7 +1,7 @@
 /** Waiting for a condition that only repeated looks can show. */
 import { setTimeout as sleep } from "node:timers/promises"
 
-/** Returns the first result for which the condition holds, or the first after the timeout. Times are in ms. */
+/** The first result for which the condition holds, or the first after the timeout. Times are in ms. */
 export async function pollUntil<T>(
   look: () => T | Promise<T>,
   holds: (result: T) => boolean,

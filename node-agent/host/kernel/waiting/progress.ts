@@ -2,7 +2,7 @@
  * Tells the user of a command what it is waiting for. A short wait prints nothing. Progress goes to standard
  * error, and only to a terminal, so scripts and the agent's processes never see it.
  */
-import { printable } from "../../../protocol/printable.ts"
+import { printable } from "../../../../protocol/printable.ts"
 
 /** In ms: until a wait is first mentioned, until it is mentioned again, and between two looks. */
 const [quietTime, repeatInterval, lookInterval] = [2_000, 10_000, 500]
