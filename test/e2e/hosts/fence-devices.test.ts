@@ -175,7 +175,7 @@ async function rack() {
   }
   const devices = (list: readonly FenceDevice[]) => {
     const made = new FenceDevices({
-      config: { fences: list, nodes: named, timings: { lease: millis(400) } },
+      config: { fences: list, nodes: named, timings: { lease: millis(400), wanSilent: millis(400) } },
       self: nodeId(1),
       log: (...line) => logged.push(line),
       emit: (event) => {

@@ -12,9 +12,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { canonicalJson } from "../../../../protocol/canonical.ts"
-import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
+import type { ClusterConfig, FenceDevice } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
-import { type AdjustedInstant, type Millis, millis, type NodeId, nodeId } from "../../../../protocol/units.ts"
+import { type AdjustedInstant, millis, type NodeId, nodeId } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import type { Log } from "../log-writer.ts"
@@ -27,7 +27,7 @@ import { sameMachineAs } from "./same-machine.ts"
 interface FenceConfig {
   readonly fences?: readonly FenceDevice[] | undefined
   readonly nodes: NamedNodes
-  readonly timings: { readonly lease: Millis }
+  readonly timings: Pick<ClusterConfig["timings"], "lease" | "wanSilent">
 }
 
 export interface FenceDevicesOptions {

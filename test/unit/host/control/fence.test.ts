@@ -222,7 +222,11 @@ it.each([
 
 const nodes = [1, 2, 3].map((id) => ({ id: nodeId(id), name: `a${id}` }))
 const shared = { ...deviceOf("pdu"), nodes: nodes.map(({ id }) => ({ node: id, plug: undefined })) }
-const configOf = (fences: readonly FenceDevice[]) => ({ fences, nodes, timings: { lease: millis(1) } })
+const configOf = (fences: readonly FenceDevice[]) => ({
+  fences,
+  nodes,
+  timings: { lease: millis(1), wanSilent: millis(1) },
+})
 const failing = (part: string) => (call: string) => (call.includes(part) ? err("no answer") : undefined)
 
 function metadataWith(names: readonly string[]): string {
