@@ -116,6 +116,18 @@ export const guardSchedules = {
     const standsBack = world.runUntil(() => world.core(2).tickets.get(main)?.holdOff !== undefined, 10_000)
     return standsBack ? "south stood back" : undefined
   }),
+  /** South does not hear north, and gets no vote from the witness. Its requests still bind north's vote. */
+  "deaf-claimant": on("2x1", (config) => {
+    const world = new Watched(config)
+    const { receive } = world.witness
+    world.witness.receive = (summary, ...rest) =>
+      receive(summary.node === 2 ? { ...summary, claims: [] } : summary, ...rest)
+    world.cuts.add("1>2")
+    world.cut(1, "@witness")
+    world.run(10_000)
+    world.join(1, "@witness")
+    return world.isBack(30_000)
+  }),
   "lease-waited-out": on(
     "1x2",
     (config) => {

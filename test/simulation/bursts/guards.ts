@@ -72,6 +72,7 @@ export const withoutGuard = {
   longestLease: [patch(brief, "{ ...timings, lease }", "timings")],
   pause: [patch(givingBack, "millis(pause)", "0")],
   noRival: [patch("node-agent/core/ticket/ticket-lease.ts", "heard === undefined || silent", "false")],
+  refusedClaim: [patch("node-agent/core/ticket/ticket-lease.ts", "witness.failures === 0 || ", "")],
   claimAtOnce: [patch("node-agent/core/ticket/quiet.ts", "return nextQuorumClaim(node)", "return nextPost")],
   noPause: [patch("node-agent/core/quorum/posts.ts", "node.witness.sent.get(post)?.at ?? now", "now")],
 } as const
@@ -108,6 +109,7 @@ const caught: readonly (readonly [keyof typeof withoutGuard, ScheduleName, strin
   ["longestLease", "lease-was-longer", "[W31] a brief vote outlasts the longest L'"],
   ["pause", "second-flap", "[M14] a WAN that flaps does not set the pace"],
   ["noRival", "claim-without-rival", "[M10] a site without a rival does not stand back"],
+  ["refusedClaim", "deaf-claimant", "[M10] a site that the witness refuses stands back"],
   ["claimAtOnce", "lease-waited-out", "[W16] a lease is claimed when it has been waited out"],
   ["noPause", "post-timed-out", "[W16] a post that timed out has had its pause"],
 ]
