@@ -65,17 +65,19 @@ export const pairBursts: Section = {
     for (const [title, burst] of Object.entries(bursts)) {
       bench.say(`  before the power fails: ${title}`)
       for (let repeat = 0; repeat < bench.repeats; repeat++) {
-        const runs = [quorumbeat(bench, burst), corosync(bench, burst)]
-        // Each cluster is ended before a failure of the other one ends the section.
+        const runs = [quorumbeat(bench, burst), quorumbeat(bench, burst, "always"), corosync(bench, burst)]
+        // Each cluster is ended before a failure of another one ends the section.
         await Promise.allSettled(runs)
-        const [ours, theirs] = (await Promise.all(runs)).map(Math.round)
-        bench.say(`    Quorumbeat's service writes after ${ours}, Corosync has quorum after ${theirs}`)
+        const [ours, brief, theirs] = (await Promise.all(runs)).map(Math.round)
+        bench.say(
+          `    Quorumbeat's service writes after ${ours} (brief votes: ${brief}), Corosync has quorum after ${theirs}`,
+        )
       }
     }
   },
 }
 
-async function quorumbeat(bench: Bench, burst: Burst): Promise<number> {
+async function quorumbeat(bench: Bench, burst: Burst, briefVotes?: "always"): Promise<number> {
   const machines = new Machines({
     names: nodes,
     folder: mkdtempSync(join(bench.workplace.directory, "pair-")),
@@ -88,19 +90,23 @@ async function quorumbeat(bench: Bench, burst: Burst): Promise<number> {
   } as const
   let time = Number.NaN
   try {
-    await withCluster(bench, { ...plan, machines, timings: timingsOfNewClusters }, async (cluster) => {
-      await sleep(calm)
-      const standby = (await cluster.active(takeoverLimit)).node === "n1" ? "n2" : "n1"
-      await burst({
-        network: machines.network,
-        turnOffStandby: () => cluster.turnOff(standby),
-        turnOnStandby: () => cluster.turnOn(standby),
-      })
-      const { node } = await cluster.active(1_000)
-      const from = now()
-      await cluster.turnOff(node)
-      time = (await cluster.succession([node], from, takeoverLimit)).at - from
-    })
+    await withCluster(
+      bench,
+      { ...plan, machines, briefVotes, timings: timingsOfNewClusters },
+      async (cluster) => {
+        await sleep(calm)
+        const standby = (await cluster.active(takeoverLimit)).node === "n1" ? "n2" : "n1"
+        await burst({
+          network: machines.network,
+          turnOffStandby: () => cluster.turnOff(standby),
+          turnOnStandby: () => cluster.turnOn(standby),
+        })
+        const { node } = await cluster.active(1_000)
+        const from = now()
+        await cluster.turnOff(node)
+        time = (await cluster.succession([node], from, takeoverLimit)).at - from
+      },
+    )
     return time
   } finally {
     await machines.remove()

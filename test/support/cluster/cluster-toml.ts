@@ -27,6 +27,7 @@ export interface ClusterSettings {
   /** Keys of `[timings]`. */
   readonly timings: Readonly<Record<string, number>>
   readonly hasWitness: boolean
+  readonly briefVotes?: "always" | undefined
   /** Nodes able to run the service, first choice first; all of them, in their order, by default. */
   readonly serviceNodes?: readonly string[]
   /** A ticket for each site, of the same name, instead of one for all; the service belongs to the first. */
@@ -62,7 +63,13 @@ export function clusterToml(layout: ClusterLayout, settings: ClusterSettings, ke
       wan_profile: settings.wanProfile,
     }),
     Object.keys(timings).length === 0 ? "" : table("[timings]", timings),
-    hasWitness ? table("[witness]", { url: layout.witnessUrl, public_key: keys.witness }) : "",
+    hasWitness
+      ? table("[witness]", {
+          url: layout.witnessUrl,
+          public_key: keys.witness,
+          brief_votes: settings.briefVotes,
+        })
+      : "",
     ...sites.map(({ name, witnessUrl }, index) =>
       table("[[site]]", {
         name,
