@@ -144,7 +144,7 @@ export function readSecretLine(path: string): Result<string, string> {
   if (line === undefined) return err(`${path}: the file is empty, expected one line`)
   if (others.length > 0)
     return err(`${path}: found ${others.length + 1} lines, expected one; start comments with #`)
-  if (/[\p{C}\p{Pi}\p{Pf}„‚]/u.test(line))
+  if (/[\p{C}\p{Pi}\p{Pf}\u201e\u201a]/u.test(line))
     return err(
       `${path}: found a character that is invalid in a key or credential, such as a typographic quote`,
     )

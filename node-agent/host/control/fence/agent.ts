@@ -96,7 +96,7 @@ export function readSecrets(
     const [, name, value] = /^([a-z_][a-z0-9_]*)\s*=\s*(.+)$/.exec(line) ?? []
     if (name === undefined || value === undefined)
       return err(`${secretsFile}:${index + 1}: expected name=value, for example password=secret`)
-    if (/^[“”„‘’‚«»]/.test(value))
+    if (/^[\u201c\u201d\u201e\u2018\u2019\u201a\u00ab\u00bb]/.test(value))
       warn(`${secretsFile}:${index + 1}: found a typographic quote, which is treated as part of the value`)
     secrets[name] = value
   }

@@ -106,6 +106,12 @@ describe("a command that runs often", { timeout: 60_000 }, () => {
   })
 })
 
+// esbuild does not escape the characters of regular expressions. A single one doubles the source's memory.
+it.each(agentBundles)("%s has only ASCII characters", (name) => {
+  const code = readFileSync(join(dirname(program), name), "utf8")
+  expect(code.match(/\P{ASCII}.{0,80}/gu)).toBeNull()
+})
+
 it("status sorts names as English collation does", () => {
   const name = fc.string({ unit: fc.constantFrom(..."abzABZ0129._-"), maxLength: 5 })
   fc.assert(
