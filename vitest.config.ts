@@ -62,8 +62,14 @@ export default defineConfig({
           exclude,
           // Minutes of virtual time, on machines that may be busy with something else.
           testTimeout: 300_000,
-          // The simulator runs a tenth faster with Node's own code in large pages, where the kernel has them.
-          execArgv: ["--use-largepages=silent"],
+          execArgv: [
+            // The simulator runs a tenth faster with Node's own code in large pages, where the kernel has them.
+            "--use-largepages=silent",
+            // No core is idle, so V8's background threads take their time from other tests.
+            "--single-threaded-gc",
+            "--min-semi-space-size=32",
+            "--invocation-count-for-turbofan=30000",
+          ],
           ...computing,
         },
       },

@@ -7,11 +7,11 @@ import { BaseSequencer, type TestSpecification } from "vitest/node"
 import { longest } from "./longest.ts"
 
 const root = resolve(import.meta.dirname, "../../..")
+const apart = ["e2e", "worker"]
 
 export class MixedOrder extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = longestFirst(await super.sort(files))
-    const apart = ["e2e", "worker"]
     const lists = [
       ...apart.map((name) => sorted.filter(({ project }) => project.name === name)),
       sorted.filter(({ project }) => !apart.includes(project.name)),
@@ -28,11 +28,14 @@ function spread(
   const total = files.reduce((sum, file) => sum + workOf(file), 0)
   let before = 0
   return files.map((file) => {
-    const place = before / total
+    const place = (before / total) * endOf(file)
     before += workOf(file)
     return { file, place }
   })
 }
+
+/** Files that wait end a little earlier, because the CPUs would be idle if they were the last. */
+const endOf = ({ project }: TestSpecification): number => (apart.includes(project.name) ? 0.9 : 1)
 
 /** A simulation takes about five times as long as other files that compute. */
 const workOf = ({ project }: TestSpecification): number => (project.name === "simulation" ? 5 : 1)
