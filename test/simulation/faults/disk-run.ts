@@ -2,8 +2,10 @@
  * One seed of disk faults. After each fault all nodes must be in sync again. No operator helps with that, unless
  * writes were lost that nobody could remember.
  */
+
 import { createRandom } from "../../../node-agent/core/step/random.ts"
 import { contains } from "../../../node-agent/simulation/replicas/writes.ts"
+import type { NodeId } from "../../../protocol/units.ts"
 import { configOf } from "../../support/layouts.ts"
 import { everywhere, replicated, waiting } from "../replicas/chaos.ts"
 import { ledger } from "../replicas/setup.ts"
@@ -88,7 +90,27 @@ function resolveLoss(world: World): void {
     for (const id of hosts.keys()) world.command(id, { kind: "service-start", service: ledger })
     if (books.newest(ledger)?.nodes.some((id) => contains(dataOn(id), books.last(ledger)))) return
     const [node] = [...hosts.keys()].sort((a, b) => (dataOn(b)?.length ?? 0) - (dataOn(a)?.length ?? 0))
-    if (node !== undefined) world.command(node, { kind: "service-accept-loss", service: ledger, node })
+    if (node !== undefined) acceptLoss(world, node)
   } else if (books.hasExcusedLoss)
     for (const id of hosts.keys()) if (!contains(dataOn(primary), dataOn(id))) world.reinit(id, ledger)
+}
+
+/** Follows the advice of the refusal if a site without data keeps the ticket from an asynchronous one. */
+function acceptLoss(world: World, node: NodeId): void {
+  const command = { kind: "service-accept-loss", service: ledger, node } as const
+  const request = world.command(node, command)
+  const answer = world.answers.find((each) => each.request === request)?.result.message
+  if (
+    !answer?.includes("stop its agents first") ||
+    world.config.services.some(({ otherSites }) => otherSites)
+  )
+    return
+  const others = [...world.hosts.values()]
+    .filter(({ site }) => site !== world.host(node).site)
+    .map(({ id }) => id)
+  world.powerOff(...others)
+  world.run(15_000)
+  world.command(node, command)
+  takesWrites(world, 15_000)
+  world.start(...others)
 }

@@ -39,7 +39,7 @@ export function lossNow(
   if (ticket !== undefined && isWithoutTicket(node, service) && !isInReach(step, ticket))
     return refused(
       "unable",
-      `another site may still run ${command.service}; try again when its ticket is free`,
+      `another site may still run ${command.service}; try again when its ticket is free. If that site has lost its data, stop its agents first`,
     )
   const { view } = node
   const name = nameOf(node, command.node)
