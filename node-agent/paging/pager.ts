@@ -15,7 +15,7 @@
  */
 
 import { receiverIn } from "../../protocol/released-texts.ts"
-import { type WallTime, wallTime } from "../../protocol/units.ts"
+import { earliest, type WallTime, wallTime } from "../../protocol/units.ts"
 import type { Group, RoutingContext } from "../../worker/alerts/groups.ts"
 import type { PlacedEvent } from "../../worker/alerts/incident.ts"
 import { newEvent } from "../../worker/alerts/new-event.ts"
@@ -208,12 +208,8 @@ export function nextDue(
   { cluster }: Setting,
   now: WallTime,
 ): WallTime | undefined {
-  const due = [
-    nextBegin(pager.outbox, sendContext(pager, receivers, cluster, now)),
-    nextAdvance(pager.alerts),
-  ]
-  const all = due.filter((at) => at !== undefined)
-  return all.length === 0 ? undefined : wallTime(Math.min(...all))
+  const context = sendContext(pager, receivers, cluster, now)
+  return earliest(nextBegin(pager.outbox, context), nextAdvance(pager.alerts))
 }
 
 /** Returns the attempts to make now. */

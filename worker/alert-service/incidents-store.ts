@@ -5,8 +5,7 @@
  * not at all (SPEC A7).
  */
 import { assert } from "../../protocol/assert.ts"
-import type { WallTime } from "../../protocol/units.ts"
-import { wallTime } from "../../protocol/units.ts"
+import { type WallTime, wallTime } from "../../protocol/units.ts"
 import type { Evidence } from "../alerts/evidence.ts"
 import type { Group, RoutingContext } from "../alerts/groups.ts"
 import type { Incident, PlacedEvent } from "../alerts/incident.ts"
@@ -104,13 +103,8 @@ export class IncidentsStore {
     return found.length === 1 ? found[0] : undefined
   }
 
-  acknowledge(id: string, by: string, now: WallTime): void {
-    const change = (incident: Incident): Incident => acknowledged(incident, by, now)
-    this.#apply(withIncident(this.#state, change, id, this.#circumstances(), now), now)
-  }
-
-  resolve(id: string, by: string, now: WallTime): void {
-    const change = (incident: Incident): Incident => resolvedBy(incident, by, now)
+  change(kind: "acknowledge" | "resolve", id: string, by: string, now: WallTime): void {
+    const change = (incident: Incident) => (kind === "resolve" ? resolvedBy : acknowledged)(incident, by, now)
     this.#apply(withIncident(this.#state, change, id, this.#circumstances(), now), now)
   }
 

@@ -11,8 +11,7 @@
  * A hanging receiver does not delay the others (SPEC A8): no other work waits for its response, and one of
  * the platform's connections is reserved for receivers whose latest attempt succeeded.
  */
-import type { WallTime } from "../../protocol/units.ts"
-import { wallTime } from "../../protocol/units.ts"
+import { earliest, type WallTime, wallTime } from "../../protocol/units.ts"
 import { timeoutOf } from "../alerts/delivery.ts"
 import type { Group } from "../alerts/groups.ts"
 import type { PlacedEvent } from "../alerts/incident.ts"
@@ -173,8 +172,7 @@ export class StoredOutbox {
     const now = readClock()
     const lost = [...this.#outbox.underWay.values()].map(({ from }) => from + attemptLostMs)
     const next = nextBegin(this.#outbox, this.#sendContext(now))
-    const all = [...lost.filter((at) => at > now), ...(next === undefined ? [] : [next])]
-    return all.length === 0 ? undefined : wallTime(Math.min(...all))
+    return earliest(...lost.filter((at) => at > now).map(wallTime), next)
   }
 
   get isIdle(): boolean {
@@ -250,7 +248,7 @@ export class StoredOutbox {
     const { outcome, ...made } = await this.#attempt(notification, receiver, { reference, rendering })
     if (outcome === undefined) return this.#drop(due, skipReasonOf(receiver, notification.action))
     const now = readClock()
-    const result = { ...made, outcome, now, chance: chance() }
+    const result = { ...made, outcome, now, chance: Math.random() }
     this.#commit(settle(this.#outbox, due, traitsOf(receiver), result), now)
   }
 
@@ -338,10 +336,4 @@ interface AttemptResult {
   readonly status: number | undefined
   /** `undefined` if nothing was sent, because the service does not support the action. */
   readonly outcome: Outcome | undefined
-}
-
-/** A number in [0, 1), for the jitter of retries. */
-function chance(): number {
-  const [word] = crypto.getRandomValues(new Uint32Array(1))
-  return (word ?? 0) / 2 ** 32
 }

@@ -4,8 +4,7 @@
  * commands. Each command stores its changes atomically.
  */
 import { never } from "../../protocol/assert.ts"
-import type { WallTime } from "../../protocol/units.ts"
-import { wallTime } from "../../protocol/units.ts"
+import { earliest, type WallTime, wallTime } from "../../protocol/units.ts"
 import { type Incident, incidentId, isFiring, type PlacedEvent } from "../alerts/incident.ts"
 import type { Notification, NotifiedIncident } from "../alerts/notification.ts"
 import type { QueuedNotification } from "../alerts/outbox/state.ts"
@@ -71,7 +70,8 @@ export class AlertService {
   constructor(sql: CountedSql, dependencies: ServiceDependencies) {
     this.#dependencies = dependencies
     const { cluster, environment, commit, changed } = dependencies
-    const policy = (): TargetPolicy => this.#policy()
+    const policy = (): TargetPolicy =>
+      environment.ALLOW_PRIVATE_RECEIVERS === "1" ? "private-allowed" : "public"
     this.tables = new AlertTables(sql)
     this.#secrets = new StoredSecrets({ tables: this.tables, cluster, environment })
     this.incidents = new IncidentsStore(this.tables, {
@@ -124,10 +124,7 @@ export class AlertService {
 
   /** When `work` next needs to run. */
   nextAt(): WallTime | undefined {
-    const due = [this.incidents.nextAt(), this.#outbox.nextAt(), this.#heartbeat.nextAt()].filter(
-      (each) => each !== undefined,
-    )
-    return due.length === 0 ? undefined : wallTime(Math.min(...due))
+    return earliest(this.incidents.nextAt(), this.#outbox.nextAt(), this.#heartbeat.nextAt())
   }
 
   /**
@@ -249,8 +246,7 @@ export class AlertService {
     if (incident === undefined) return refused("unknown-incident", id)
     if (!isFiring(incident)) return refused("incident-not-open", `${incident.title}: ${incident.phase}`)
     this.#dependencies.commit(now, () => {
-      if (kind === "acknowledge") this.incidents.acknowledge(incident.id, by, now)
-      else this.incidents.resolve(incident.id, by, now)
+      this.incidents.change(kind, incident.id, by, now)
       return []
     })
     return this.#explain(incident.id)
@@ -302,14 +298,13 @@ export class AlertService {
 
   #listEvents({ after, limit }: AlertCommand & { readonly kind: "list-events" }, now: WallTime): AlertAnswer {
     const events = this.#dependencies.events.eventsAfter(after, wallTime(now - eventsListedMs), limit)
-    const last = events.length < limit ? undefined : events.at(-1)
     return ok({
       events: events.map(({ recordedAt, at, ...event }) => ({
         ...event,
         at_ms: at,
         recorded_at_ms: recordedAt,
       })),
-      next: last?.id,
+      next: nextOf(events, limit, ({ id }) => id),
     })
   }
 
@@ -346,10 +341,6 @@ export class AlertService {
     if (receiver === undefined) return refused("unknown-receiver", name)
     const [opened, ended] = testNotifications(this.#dependencies.cluster(), name, now)
     return ok({ receiver: name, attempts: await this.#outbox.test(receiver, opened, ended) })
-  }
-
-  #policy(): TargetPolicy {
-    return this.#dependencies.environment.ALLOW_PRIVATE_RECEIVERS === "1" ? "private-allowed" : "public"
   }
 }
 

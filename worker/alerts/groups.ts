@@ -13,8 +13,7 @@
  * before then, the step sends nothing. A group exists until all its incidents have ended. If any of them was
  * sent, the resolution is sent too.
  */
-import type { WallTime } from "../../protocol/units.ts"
-import { wallTime } from "../../protocol/units.ts"
+import { earliest, type WallTime, wallTime } from "../../protocol/units.ts"
 import type { Evidence } from "./evidence.ts"
 import { type Incident, isFiring, isMomentary } from "./incident.ts"
 import type { Notification, NotificationAction, NotifiedIncident } from "./notification.ts"
@@ -151,10 +150,7 @@ export function checkGroup(
   circumstances: RoutingContext,
   now: WallTime,
 ): CheckedGroup {
-  const members = Object.keys(group.members).flatMap((id) => {
-    const incident = incidents.get(id)
-    return incident === undefined ? [] : [incident]
-  })
+  const members = Object.keys(group.members).flatMap((id) => incidents.get(id) ?? [])
   const view: View = { group, members, firing: members.filter(isFiring), incidents, circumstances, now }
   return group.toldAt === undefined ? firstNotification(view) : laterNotification(view, group.toldAt)
 }
@@ -190,7 +186,7 @@ function firstNotification(view: View): CheckedGroup {
   }
   if (unacknowledged.length === 0) {
     const acknowledged = remarksOf(view, candidates, "not sent: it was already acknowledged")
-    const still = { ...checked, lookAt: earliest(held.map(({ until }) => until)) }
+    const still = { ...checked, lookAt: earliest(...held.map(({ until }) => until)) }
     return { group: still, notification: undefined, remarks: [...remarks, ...acknowledged] }
   }
   return notify({ ...view, group: checked }, "trigger", { about: candidates, repeat: 0, remarks })
@@ -214,9 +210,9 @@ function laterNotification(view: View, notifiedAt: WallTime): CheckedGroup {
   const repeatAt = candidates.every(isAcknowledged)
     ? undefined
     : wallTime(notifiedAt + timings.repeat_interval)
-  const dueAt = earliest([changeAt, repeatAt])
+  const dueAt = earliest(changeAt, repeatAt)
   if (dueAt === undefined || dueAt > now)
-    return unchanged({ ...group, lookAt: earliest([dueAt, ...held.map(({ until }) => until)]) })
+    return unchanged({ ...group, lookAt: earliest(dueAt, ...held.map(({ until }) => until)) })
   const muted = mutedNow(view)
   if (muted !== undefined) return unchanged({ ...group, lookAt: muted.until })
   return changeAt !== undefined && changeAt <= now
@@ -343,9 +339,4 @@ function byUrgency(a: Incident, b: Incident): number {
     severityOrder.indexOf(a.severity) - severityOrder.indexOf(b.severity) ||
     a.since - b.since
   )
-}
-
-function earliest(times: readonly (WallTime | undefined)[]): WallTime | undefined {
-  const known = times.filter((each) => each !== undefined)
-  return known.length === 0 ? undefined : wallTime(Math.min(...known))
 }

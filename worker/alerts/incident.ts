@@ -94,10 +94,10 @@ export function isMomentary({ phase, dueAt }: Incident): boolean {
 }
 
 /** Adds a note, unless the last note for the same receiver has the same text. */
-export function noted(incident: Incident, note: Note): Incident {
-  const last = incident.notes.findLast(({ receiver }) => receiver === note.receiver)
-  if (last?.text === note.text) return incident
-  return { ...incident, notes: [...incident.notes, note].slice(-notesKept) }
+export function noted(incident: Incident, text: string, at: WallTime, receiver?: string): Incident {
+  const last = incident.notes.findLast((note) => note.receiver === receiver)
+  if (last?.text === text) return incident
+  return { ...incident, notes: [...incident.notes, { at, receiver, text }].slice(-notesKept) }
 }
 
 /**

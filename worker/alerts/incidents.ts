@@ -18,8 +18,7 @@
  */
 
 import { type CatalogueEntry, entryOfKind } from "../../protocol/events/catalogue.ts"
-import type { WallTime } from "../../protocol/units.ts"
-import { wallTime } from "../../protocol/units.ts"
+import { earliest, type WallTime, wallTime } from "../../protocol/units.ts"
 import { type ConditionState, type Evidence, isBefore, noEvidence, originOf } from "./evidence.ts"
 import { clearHold, flapWindowMs, recoveryTime, withBeginning } from "./flapping.ts"
 import {
@@ -59,16 +58,7 @@ export function takeSignal(
     case "ends":
       return entry.ends.reduce((all, kind) => end(all, kind, signal, judgement, now), incidents)
     case "opens":
-      return resolveIfEnded(
-        incidents,
-        begin(incidents, entry, signal, judgement.rules[event.kind] ?? {}, now),
-        {
-          entry,
-          signal,
-          judgement,
-          now,
-        },
-      )
+      return beginCondition(incidents, entry, signal, judgement, now)
     case "happens":
       return begin(incidents, entry, signal, judgement.rules[event.kind] ?? {}, now)
   }
@@ -102,7 +92,7 @@ export function corrected(
     return ended(incident, rules[incident.kind] ?? {}, { atLeast, now })
   }
   const text = "it had not ended"
-  return noted({ ...incident, phase: "open", dueAt: undefined }, { at: now, receiver: undefined, text })
+  return noted({ ...incident, phase: "open", dueAt: undefined }, text, now)
 }
 
 /** After a restart, a node reports ongoing conditions again within this time. */
@@ -126,17 +116,12 @@ export function expireIncidents(incidents: Incidents, now: WallTime): Incidents 
 
 /** When `expireIncidents` next has work to do. Forgetting resolved incidents does not trigger a run. */
 export function nextExpiry(incidents: Incidents): WallTime | undefined {
-  const due = [...incidents.values()].flatMap(({ phase, dueAt }) =>
-    phase === "resolved" || dueAt === undefined ? [] : [dueAt],
-  )
-  return due.length === 0 ? undefined : wallTime(Math.min(...due))
+  const live = [...incidents.values()].filter(({ phase }) => phase !== "resolved")
+  return earliest(...live.map(({ dueAt }) => dueAt))
 }
 
 export function acknowledged(incident: Incident, by: string, now: WallTime): Incident {
-  return noted(
-    { ...incident, acknowledged: { by, at: now } },
-    { at: now, receiver: undefined, text: `acknowledged by ${by}` },
-  )
+  return noted({ ...incident, acknowledged: { by, at: now } }, `acknowledged by ${by}`, now)
 }
 
 /** Resolves an incident manually. If its condition still holds, the next event reopens it. */
@@ -167,7 +152,7 @@ export function relapse(was: Incident, is: Incident, { rules }: IncidentContext,
     relapses: withBeginning(was.relapses ?? [], now),
     notes: was.notes,
   }
-  return noted(again, { at: now, receiver: undefined, text: `happened again (${again.count} times)` })
+  return noted(again, `happened again (${again.count} times)`, now)
 }
 
 function begin(
@@ -247,25 +232,18 @@ function begin(
     acknowledged: acknowledgement,
     openedAt: wasResolved ? now : (known.openedAt ?? now),
   }
-  return new Map(incidents).set(symptom, noted(open, { at: now, receiver: undefined, text }))
+  return new Map(incidents).set(symptom, noted(open, text, now))
 }
 
 /** Resolves an incident that has just opened if its condition has already ended (a late report). */
-function resolveIfEnded(
+function beginCondition(
   before: Incidents,
-  after: Incidents,
-  {
-    entry,
-    signal,
-    judgement: { evidence, rules },
-    now,
-  }: {
-    readonly entry: CatalogueEntry
-    readonly signal: Signal
-    readonly judgement: IncidentContext
-    readonly now: WallTime
-  },
+  entry: CatalogueEntry & { readonly effect: "opens" },
+  signal: Signal,
+  { evidence, rules }: IncidentContext,
+  now: WallTime,
 ): Incidents {
+  const after = begin(before, entry, signal, rules[signal.event.kind] ?? {}, now)
   const symptom = symptomOf(signal.event.kind, subjectOf(entry, signal))
   const [was, is] = [before.get(symptom), after.get(symptom)]
   if (is === undefined || is === was || was?.phase === "pending" || was?.phase === "open") return after
@@ -329,7 +307,7 @@ function ended(
   const text = `ended; will be resolved if it does not recur within ${Math.round(hold / 1_000)} s`
   const recoveredAt = wallTime(now + Math.max(recoveryTime(known.relapses ?? [], base, now), atLeast))
   const clearing: Incident = { ...known, phase: "clearing", dueAt: wallTime(now + hold), recoveredAt }
-  return noted(clearing, { at: now, receiver: undefined, text })
+  return noted(clearing, text, now)
 }
 
 function opened(incident: Incident, now: WallTime): Incident {
@@ -337,16 +315,14 @@ function opened(incident: Incident, now: WallTime): Incident {
     incident.phase === "pending" && incident.dueAt !== undefined && incident.dueAt <= now
       ? undefined
       : incident.dueAt
-  return noted(
-    { ...incident, phase: "open", openedAt: now, dueAt },
-    { at: now, receiver: undefined, text: "opened" },
-  )
+  return noted({ ...incident, phase: "open", openedAt: now, dueAt }, "opened", now)
 }
 
 function resolved(incident: Incident, text: string, now: WallTime): Incident {
   return noted(
     { ...incident, phase: "resolved", dueAt: undefined, resolvedAt: now },
-    { at: now, receiver: undefined, text: `resolved: ${text}` },
+    `resolved: ${text}`,
+    now,
   )
 }
 

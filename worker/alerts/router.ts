@@ -5,8 +5,7 @@
  */
 
 import { entryOfKind } from "../../protocol/events/catalogue.ts"
-import type { WallTime } from "../../protocol/units.ts"
-import { wallTime } from "../../protocol/units.ts"
+import { earliest, type WallTime } from "../../protocol/units.ts"
 import { type Evidence, noEvidence } from "./evidence.ts"
 import {
   checkGroup,
@@ -174,10 +173,7 @@ function eventOf({ id, kind, severity, subject, detail, labels }: Incident, now:
 
 /** When `advance` next has work to do without a new event. */
 export function nextAdvance(state: AlertState): WallTime | undefined {
-  const checks = [...state.groups.values()].flatMap(({ lookAt: at }) => (at === undefined ? [] : [at]))
-  const expiry = nextExpiry(state.incidents)
-  const all = expiry === undefined ? checks : [...checks, expiry]
-  return all.length === 0 ? undefined : wallTime(Math.min(...all))
+  return earliest(nextExpiry(state.incidents), ...[...state.groups.values()].map(({ lookAt }) => lookAt))
 }
 
 function kindRules({ kind }: AlertRules): Readonly<Record<string, KindRule>> {
@@ -308,14 +304,12 @@ const missedMs = 900_000
 
 function withRemarks(incidents: Incidents, remarks: readonly Remark[], now: WallTime): Incidents {
   if (remarks.length === 0) return incidents
-  const about = new Map<string, Remark[]>()
-  for (const remark of remarks) about.set(remark.incident, [...(about.get(remark.incident) ?? []), remark])
+  const about = Map.groupBy(remarks, ({ incident }) => incident)
   return new Map(
     [...incidents].map(([symptom, incident]) => {
       const own = about.get(incident.id) ?? []
       const annotated = own.reduce(
-        (each, { receiver, text }) =>
-          noted(each, { at: now, receiver: receiver === "" ? undefined : receiver, text }),
+        (each, { receiver, text }) => noted(each, text, now, receiver || undefined),
         incident,
       )
       return [symptom, annotated]

@@ -48,7 +48,10 @@ export async function readKeyRing(
     if (rest.length > 0 || !keyIdPattern.test(id) || id === derivedId || bytes?.length !== keyBytes)
       return err("key-malformed")
     if (keys.some((key) => key.id === id)) return err("key-twice")
-    keys.push({ id, key: await importKey(bytes) })
+    keys.push({
+      id,
+      key: await crypto.subtle.importKey("raw", bytes, "AES-GCM", false, ["encrypt", "decrypt"]),
+    })
   }
   const derived = witnessKey === undefined || witnessKey === "" ? [] : [await derivedKey(witnessKey.trim())]
   const [first, ...others] = [...keys, ...derived]
@@ -108,10 +111,6 @@ function parameters(iv: Uint8Array<ArrayBuffer>, id: string, context: string) {
     iv,
     additionalData: new TextEncoder().encode(`quorumbeat receivers\n${id}\n${context}`),
   }
-}
-
-function importKey(bytes: Uint8Array<ArrayBuffer>): Promise<CryptoKey> {
-  return crypto.subtle.importKey("raw", bytes, "AES-GCM", false, ["encrypt", "decrypt"])
 }
 
 async function derivedKey(witnessKey: string): Promise<SealingKey> {

@@ -1,18 +1,14 @@
 /** Runs admin commands for credentials and node keys. */
 import { never } from "../../protocol/assert.ts"
 import type { WallTime } from "../../protocol/units.ts"
+import { type AlertAnswer, refused } from "../alert-service/commands.ts"
 import type { PlacedEvent } from "../alerts/incident.ts"
 import type { WitnessConfiguration } from "../arbiter/configuration.ts"
 import type { AdminCommand } from "../common/admin-commands.ts"
 import { readClock } from "../common/clock.ts"
-import type { RequestReason } from "../common/errors.ts"
 import { pageById } from "../common/page.ts"
 import type { Changes } from "./changes.ts"
 import { type Credentials, credentialsMax, describeCredential, expiryOf } from "./credentials.ts"
-
-export type AdminAnswer =
-  | { readonly kind: "ok"; readonly body: object }
-  | { readonly kind: "refused"; readonly reason: RequestReason; readonly detail: string }
 
 export interface Administered {
   readonly credentials: Credentials
@@ -24,7 +20,7 @@ export interface Administered {
   readonly commit: (now: WallTime, work: () => readonly PlacedEvent[]) => void
 }
 
-export async function administer(command: AdminCommand, cluster: Administered): Promise<AdminAnswer> {
+export async function administer(command: AdminCommand, cluster: Administered): Promise<AlertAnswer> {
   const { credentials, configuration } = cluster
   switch (command.kind) {
     case "list-credentials": {
@@ -35,7 +31,7 @@ export async function administer(command: AdminCommand, cluster: Administered): 
       return { kind: "ok", body: cluster.changes.page(command) }
     case "create-credential": {
       if (credentials.list().length >= credentialsMax)
-        return { kind: "refused", reason: "limit-reached", detail: `${credentialsMax} credentials` }
+        return refused("limit-reached", `${credentialsMax} credentials`)
       const { name, scope, expires_in_days: days } = command.credential
       const now = readClock()
       const made = await credentials.create({ name, scope, expiresAt: expiryOf(days, now) }, now)
@@ -45,8 +41,7 @@ export async function administer(command: AdminCommand, cluster: Administered): 
       return revokeCredential(command.id, cluster)
     case "revoke-node": {
       const found = configuration.nodes.find(({ node }) => node === command.node)
-      if (found === undefined)
-        return { kind: "refused", reason: "unknown-node", detail: String(command.node) }
+      if (found === undefined) return refused("unknown-node", String(command.node))
       cluster.revokeKey(found.public_key)
       return { kind: "ok", body: { node: command.node, revoked_key: found.public_key } }
     }
@@ -55,9 +50,9 @@ export async function administer(command: AdminCommand, cluster: Administered): 
   }
 }
 
-function revokeCredential(id: string, { credentials, commit }: Administered): AdminAnswer {
+function revokeCredential(id: string, { credentials, commit }: Administered): AlertAnswer {
   const credential = credentials.list().find((each) => each.id === id)
-  if (credential === undefined) return { kind: "refused", reason: "unknown-credential", detail: id }
+  if (credential === undefined) return refused("unknown-credential", id)
   const now = readClock()
   commit(now, () => credentials.revoke(credential, now))
   return { kind: "ok", body: { revoked: id } }

@@ -1,7 +1,6 @@
 /** The witness's audit log: registrations, acknowledgements, silences, rules, credentials and keys. */
 
 import type { WallTime } from "../../protocol/units.ts"
-import { wallTime } from "../../protocol/units.ts"
 import type { Summary } from "../../protocol/witness/summaries.ts"
 import type { AlertCommand } from "../alert-service/commands.ts"
 import { formatMatcher } from "../alerts/rules/matchers.ts"
@@ -11,7 +10,6 @@ import { formatTimeCursor, nextOf, type PageQuery, readTimeCursor } from "../com
 import type { CountedSql } from "../storage/sql.ts"
 
 export interface Change {
-  readonly id: string
   readonly at: WallTime
   /** The name of a credential or user; `operator` for the deployment's own credential. */
   readonly by: string
@@ -52,7 +50,7 @@ export class Changes {
     }
   }
 
-  #append({ by, what, subject, at }: Omit<Change, "id">): void {
+  #append({ by, what, subject, at }: Change): void {
     const insert = "INSERT INTO changes (at_ms, id, person, what, subject) VALUES (?, ?, ?, ?, ?)"
     this.#sql.run(insert, at, crypto.randomUUID(), by, what, subject)
     const old = "SELECT at_ms FROM changes ORDER BY at_ms DESC LIMIT 1 OFFSET ?"
@@ -70,18 +68,16 @@ export class Changes {
     const { time, id } = readTimeCursor(after) ?? { time: Number.MAX_SAFE_INTEGER, id: "" }
     const newest =
       "SELECT * FROM changes WHERE at_ms <= ? AND (at_ms < ? OR id > ?) ORDER BY at_ms DESC, id LIMIT ?"
-    const changes = this.#sql.rows(newest, time, time, id, limit).map(
-      (row): Change => ({
-        id: String(row.id),
-        at: wallTime(Number(row.at_ms)),
-        by: String(row.person),
-        what: String(row.what),
-        subject: String(row.subject),
-      }),
-    )
+    const changes = this.#sql.rows(newest, time, time, id, limit).map((row) => ({
+      at_ms: Number(row.at_ms),
+      id: String(row.id),
+      by: String(row.person),
+      what: String(row.what),
+      subject: String(row.subject),
+    }))
     return {
-      changes: changes.map(({ at, ...change }) => ({ at_ms: at, ...change })),
-      next: nextOf(changes, limit, (last) => formatTimeCursor({ time: last.at, id: last.id })),
+      changes,
+      next: nextOf(changes, limit, (last) => formatTimeCursor({ time: last.at_ms, id: last.id })),
     }
   }
 }

@@ -8,8 +8,7 @@
  */
 import { assert } from "../../protocol/assert.ts"
 import { err } from "../../protocol/result.ts"
-import type { WallTime } from "../../protocol/units.ts"
-import { wallTime } from "../../protocol/units.ts"
+import { earliest, type WallTime, wallTime } from "../../protocol/units.ts"
 import { encodeReply, type Summary } from "../../protocol/witness/summaries.ts"
 import type { AlertAnswer, AlertCommand } from "../alert-service/commands.ts"
 import { AlertService } from "../alert-service/service.ts"
@@ -24,7 +23,7 @@ import { nextOf, type PageQuery, readTimeCursor } from "../common/page.ts"
 import type { Place } from "../common/place.ts"
 import { planOf } from "../common/plan.ts"
 import { type Access, AccessCopy, type NodeKey } from "./access.ts"
-import { type AdminAnswer, administer } from "./administration.ts"
+import { administer } from "./administration.ts"
 import { Alarm, alarmLost, lingerMs, overdueMs } from "./alarm.ts"
 import { type Shortage, shortageEvents } from "./budget/account.ts"
 import type { Budget } from "./budget/budget.ts"
@@ -428,8 +427,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     const other = [this.#credentials.nextAt(), this.#alerts.nextAt(), backlog].flatMap((at) =>
       at === undefined ? [] : [forOtherWork(at)],
     )
-    const due = silence === undefined ? other : [silence, ...other]
-    return due.length === 0 ? undefined : wallTime(Math.min(...due))
+    return earliest(silence, ...other)
   }
 
   #access(revoked = this.#revokedKeys()): Access | undefined {
@@ -476,7 +474,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   }
 }
 
-function asText(answer: AlertAnswer | AdminAnswer, { incidents }: AlertService): ObjectAnswer {
+function asText(answer: AlertAnswer, { incidents }: AlertService): ObjectAnswer {
   const openIncidents = incidents.all.filter(({ phase }) => phase === "open").length
   return answer.kind === "ok" ? { kind: "ok", body: JSON.stringify(answer.body), openIncidents } : answer
 }

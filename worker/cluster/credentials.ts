@@ -4,8 +4,9 @@
  * created. The deployment's own credential (`OPERATOR_CREDENTIAL_SHA256`) is not stored here; it has scope
  * `admin` in every cluster.
  */
-import type { WallTime } from "../../protocol/units.ts"
-import { wallTime } from "../../protocol/units.ts"
+
+import { toHex } from "../../protocol/bytes.ts"
+import { type WallTime, wallTime } from "../../protocol/units.ts"
 import type { PlacedEvent } from "../alerts/incident.ts"
 import type { RequestReason } from "../common/errors.ts"
 import type { Scope } from "../common/scopes.ts"
@@ -63,8 +64,8 @@ export class Credentials {
     { name, scope, expiresAt }: Pick<Credential, "name" | "scope" | "expiresAt">,
     now: WallTime,
   ): Promise<{ readonly credential: Credential; readonly text: string }> {
-    const id = hex(crypto.getRandomValues(new Uint8Array(4)))
-    const text = `qb_${id}_${hex(crypto.getRandomValues(new Uint8Array(secretBytes)))}`
+    const id = toHex(crypto.getRandomValues(new Uint8Array(4)))
+    const text = `qb_${id}_${toHex(crypto.getRandomValues(new Uint8Array(secretBytes)))}`
     const credential: Credential = { id, name, scope, hash: await hashOf(text), createdAt: now, expiresAt }
     this.#store(credential)
     this.load()
@@ -133,9 +134,5 @@ export function isSameHash(a: string, b: string): boolean {
 }
 
 export async function hashOf(text: string): Promise<string> {
-  return hex(new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text))))
-}
-
-export function hex(bytes: Uint8Array): string {
-  return [...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("")
+  return toHex(new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text))))
 }

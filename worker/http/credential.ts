@@ -5,8 +5,9 @@
 
 import { exportJWK } from "jose"
 import { assert } from "../../protocol/assert.ts"
+import { toHex } from "../../protocol/bytes.ts"
 import { err, ok, type Result } from "../../protocol/result.ts"
-import { hex, isSameHash } from "../cluster/credentials.ts"
+import { isSameHash } from "../cluster/credentials.ts"
 import type { Environment } from "../common/environment.ts"
 import type { RequestReason } from "../common/errors.ts"
 import { readWitnessKeys, type WitnessKey, type WitnessKeys } from "./signing.ts"
@@ -39,7 +40,7 @@ const tagBytes = 16
 /** A new cluster credential whose last bytes are a MAC of the others, under the newest witness key. */
 export async function mintCredential(
   keys: WitnessKeys,
-  nonce = hex(crypto.getRandomValues(new Uint8Array(nonceBytes))),
+  nonce = toHex(crypto.getRandomValues(new Uint8Array(nonceBytes))),
 ): Promise<string> {
   const start = `qb_${nonce.slice(0, 8)}_${nonce.slice(8, 2 * nonceBytes)}`
   return start + (await tagOf(start, keys.at(-1) ?? keys[0]))
@@ -69,5 +70,5 @@ export async function tagOf(text: string, { privateKey }: WitnessKey): Promise<s
     material,
     8 * tagBytes,
   )
-  return hex(new Uint8Array(tag))
+  return toHex(new Uint8Array(tag))
 }

@@ -1,21 +1,11 @@
 /** Exports the witness's state of a cluster as Prometheus metrics. Pure. */
 import { exposition, type Metric, type Sample } from "../../protocol/exposition.ts"
 import { outcomes, verdictStates } from "../../protocol/verdict.ts"
-import type { ShownVerdict } from "../cluster/verdicts.ts"
+import type { Described } from "../cluster/dashboard/described.ts"
 
 /** The fields of `GET /v1/clusters/{cluster}` that the metrics use. */
-interface Description {
-  readonly cluster: string
-  readonly verdict?: ShownVerdict
-  readonly sites: readonly {
-    readonly site: string
-    readonly state: string
-    readonly last_heard_at_ms?: number
-  }[]
-  readonly nodes: readonly { readonly node: number; readonly site: string; readonly state: string }[]
-  readonly leases: readonly { readonly name: string; readonly holder?: object; readonly epoch: number }[]
+interface Description extends Described {
   readonly quota: { readonly percent: number }
-  readonly incidents: readonly { readonly severity: string; readonly state: string }[]
   readonly deliveries: readonly {
     readonly receiver: string
     readonly state: string

@@ -2,10 +2,9 @@
 import { randomBytes } from "node:crypto"
 import { existsSync, mkdirSync } from "node:fs"
 import { dirname } from "node:path"
-import { reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { credentialId, type Invitation, redeemInvitation } from "../../host/witness/invitation.ts"
-import { failure, succeeded, warn } from "../../processes/output.ts"
+import { orFail, succeeded, warn } from "../../processes/output.ts"
 import { readSecretInput } from "../input.ts"
 import { isSameUrl, nonceFile, readAllSaved } from "./saved.ts"
 
@@ -31,11 +30,9 @@ export async function redeemed(invitation: Invitation, file: string, configFile 
 function nonceIn(path: string): string {
   if (existsSync(path)) return readSecretInput(path)
   const nonce = randomBytes(32).toString("hex")
-  try {
+  orFail(`${path}: cannot be written`, () => {
     mkdirSync(dirname(path), { recursive: true })
     replaceFileNow(path, `${nonce}\n`, { mode: 0o600, survives: "replacement" })
-    return nonce
-  } catch (cause) {
-    throw failure(`${path}: cannot be written: ${reasonOf(cause)}`)
-  }
+  })
+  return nonce
 }

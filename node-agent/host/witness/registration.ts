@@ -7,7 +7,14 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { registrationOf } from "../../../protocol/configuration/registration.ts"
 import { parseJson } from "../../../protocol/json.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
-import { askWitness, callWitness, refusalOf, type WitnessAccess, type WitnessApi } from "./api.ts"
+import {
+  askWitness,
+  callWitness,
+  readWitness,
+  refusalOf,
+  type WitnessAccess,
+  type WitnessApi,
+} from "./api.ts"
 import { packedOutline } from "./outline.ts"
 
 /** The requested placement of the cluster's Durable Object, in the witness's terms. */
@@ -51,9 +58,8 @@ type Registered = v.InferOutput<typeof registeredSchema>["configuration"]
 
 /** Undefined if the witness does not have the cluster, or does not answer. */
 export async function fetchRegistered(access: WitnessAccess): Promise<Registered | undefined> {
-  const answer = await callWitness(access, { method: "GET", path: "" })
-  const known = v.safeParse(registeredSchema, answer.kind === "ok" ? answer.value : undefined)
-  return known.success ? known.output.configuration : undefined
+  const answer = await readWitness(access, { method: "GET", path: "" }, registeredSchema)
+  return answer.kind === "ok" ? answer.value.configuration : undefined
 }
 
 /** A later version of the same cluster. Another cluster of that name shares no node key. */

@@ -10,9 +10,8 @@
  * receiver therefore does not delay the others (SPEC A8).
  */
 import { assert } from "../../../protocol/assert.ts"
-import type { WallTime } from "../../../protocol/units.ts"
-import { wallTime } from "../../../protocol/units.ts"
-import { type Disposition, dispose } from "../delivery.ts"
+import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
+import { dispose } from "../delivery.ts"
 import type { PlacedEvent } from "../incident.ts"
 import { newEvent } from "../new-event.ts"
 import type { Notification, Outcome } from "../notification.ts"
@@ -133,8 +132,7 @@ export function nextBegin(outbox: Outbox, context: SendContext): WallTime | unde
     const may = mayAttempt(limitOf(outbox, receiver), traits, wallTime(Math.max(at, context.now)))
     return [may.kind === "later" ? may.at : at]
   })
-  const all = [...allowed, nextReport(outbox)].filter((at) => at !== undefined)
-  return all.length === 0 ? undefined : wallTime(Math.min(...all))
+  return earliest(...allowed, nextReport(outbox))
 }
 
 /** Applies the result of an attempt. */
@@ -186,26 +184,14 @@ function settledBy(
   const logged = { at: startedAt, ms: now - startedAt, status, reason: outcome.reason }
   return {
     ...queued,
-    ...stateAfter(next, rendering, now),
+    ...(next.kind === "again"
+      ? { state: "pending", nextAt: next.at, rendering: next.rendering }
+      : { state: next.kind, nextAt: now }),
     postedAt,
     attempts,
     reason: next.reason,
     log: [...queued.log, logged].slice(-attemptsLogged),
     reference: "reference" in outcome ? outcome.reference : queued.reference,
-  }
-}
-
-function stateAfter(
-  next: Disposition,
-  rendering: QueuedNotification["rendering"],
-  now: WallTime,
-): Pick<QueuedNotification, "state" | "nextAt" | "rendering"> {
-  switch (next.kind) {
-    case "delivered":
-    case "dead":
-      return { state: next.kind, nextAt: now, rendering }
-    case "again":
-      return { state: "pending", nextAt: next.at, rendering: next.rendering }
   }
 }
 

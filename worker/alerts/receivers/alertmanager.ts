@@ -46,7 +46,6 @@ export const alertmanager: ReceiverKind<Settings> = {
   },
   secrets: ["token", "password"],
   destination: ["url"],
-  address: ({ url }) => url,
   request(settings, notification, context) {
     const body = (listed: number) => () => JSON.stringify(alertsOf(notification, context, listed))
     return jsonPost(

@@ -18,7 +18,7 @@ import {
   textSetting,
   urlSetting,
 } from "./kind.ts"
-import { delivered, reasonOf } from "./outcome.ts"
+import { delivered } from "./outcome.ts"
 
 export const betterStackSchema = tableOf({
   name: nameSetting,
@@ -51,7 +51,6 @@ export const betterStack: ReceiverKind<Settings> = {
   },
   secrets: ["token"],
   destination: ["url", "token"],
-  address: ({ url }) => url,
   request({ url, token, requester_email, policy_id }, notification, { now, reference, rendering }) {
     const { action, incidents, link } = notification
     const headers = { authorization: `Bearer ${token}` }
@@ -88,8 +87,6 @@ export const betterStack: ReceiverKind<Settings> = {
   outcome(answer) {
     if (answer.status === 201) return delivered(answer, parseJsonAs(answerSchema, answer.body)?.data.id)
     // The incident was already acknowledged or resolved in Better Stack.
-    return answer.status === 409
-      ? { kind: "delivered", reason: reasonOf(answer), reference: undefined }
-      : undefined
+    return answer.status === 409 ? delivered(answer) : undefined
   },
 }

@@ -49,7 +49,6 @@ export const discord: ReceiverKind<Settings> = {
   traits: { lane: "chat", perMinute: 25, burst: 4, mute: {}, reminderEvery: undefined },
   secrets: ["url"],
   destination: ["url", "thread_id"],
-  address: ({ url }) => url,
   request({ url, thread_id }, notification, context) {
     const { reference } = context
     const target = new URL(url)

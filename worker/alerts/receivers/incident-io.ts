@@ -44,7 +44,6 @@ export const incidentIo: ReceiverKind<Settings> = {
   },
   secrets: ["token"],
   destination: ["url", "source"],
-  address: ({ url }) => url,
   request({ url, source, token }, notification, { now, rendering }) {
     const { action, dedupKey, link } = notification
     const event = {

@@ -26,14 +26,12 @@ export interface Traits {
   readonly reminderEvery: Millis | undefined
 }
 
-export interface ReceiverKind<Settings> {
+export interface ReceiverKind<Settings, Name = keyof Settings & string> {
   readonly traits: Traits
   /** Secret settings. At most their last characters are shown. */
-  readonly secrets: readonly (keyof Settings & string)[]
+  readonly secrets: readonly Name[]
   /** The settings that say where notifications arrive. A change of the others keeps open alerts open. */
-  readonly destination: readonly (keyof Settings & string)[]
-  /** The URL that requests go to, or its prefix. It is checked before the receiver is stored. */
-  address(settings: Settings): string
+  readonly destination: readonly Name[]
   /** `undefined` if there is nothing to send, for example to a message without `reference`. */
   request(
     settings: Settings,
@@ -41,7 +39,7 @@ export interface ReceiverKind<Settings> {
     context: RequestContext,
   ): HttpRequest | undefined | Promise<HttpRequest>
   /** `undefined` to use the default handling of the response (`outcome.ts`). */
-  outcome?(answer: Answered, settings: Settings): Outcome | undefined
+  outcome?(answer: Answered): Outcome | undefined
 }
 
 const urlCharactersMax = 2_048

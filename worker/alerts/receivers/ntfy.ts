@@ -51,7 +51,6 @@ export const ntfy: ReceiverKind<Settings> = {
   traits: { lane: "chat", perMinute: 12, burst: 20, mute: {}, reminderEvery: undefined },
   secrets: ["topic", "token", "password"],
   destination: ["url", "topic"],
-  address: ({ url }) => url,
   request({ url, topic, ...credentials }, notification, context) {
     const body = (listed: number | undefined) => () =>
       JSON.stringify({ topic, ...messageOf(notification, context, listed) })

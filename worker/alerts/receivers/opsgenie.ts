@@ -45,7 +45,6 @@ export const opsgenie: ReceiverKind<Settings> = {
   traits: { lane: "paging", perMinute: 60, burst: 10, mute: {}, reminderEvery: undefined },
   secrets: ["api_key"],
   destination: ["url", "api_key"],
-  address: ({ url }) => url,
   request({ url, api_key }, notification, { now, rendering }) {
     const { action, dedupKey, incidents, cluster, link } = notification
     const [lead] = incidents

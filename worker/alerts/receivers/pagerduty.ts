@@ -34,7 +34,6 @@ export const pagerduty: ReceiverKind<Settings> = {
   traits: { lane: "paging", perMinute: 100, burst: 20, mute: {}, reminderEvery: undefined },
   secrets: ["routing_key"],
   destination: ["url", "routing_key"],
-  address: ({ url }) => url,
   request({ url, routing_key }, notification, context) {
     const { action, dedupKey } = notification
     const event = { routing_key, dedup_key: dedupKey }

@@ -50,7 +50,6 @@ export const slack: ReceiverKind<Settings> = {
   traits: { lane: "chat", perMinute: 60, burst: 3, mute: {}, reminderEvery: undefined },
   secrets: ["url"],
   destination: ["url"],
-  address: ({ url }) => url,
   request: ({ url }, notification, context) =>
     jsonPost(url, JSON.stringify(messageOf(notification, context))),
   outcome(answer) {

@@ -9,7 +9,6 @@ import type { Notification, RequestContext } from "../notification.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, symbolOf, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, urlSetting } from "./kind.ts"
-import { delivered } from "./outcome.ts"
 
 export const teamsSchema = tableOf({
   name: nameSetting,
@@ -30,7 +29,6 @@ export const teams: ReceiverKind<Settings> = {
   traits: { lane: "chat", perMinute: 60, burst: 4, mute: {}, reminderEvery: undefined },
   secrets: ["url"],
   destination: ["url"],
-  address: ({ url }) => url,
   request({ url }, notification, context) {
     const card = (listed: number | undefined) => () =>
       JSON.stringify(messageOf(notification, context, listed))
@@ -40,7 +38,6 @@ export const teams: ReceiverKind<Settings> = {
         : fitting([card(20), card(5), card(0), card(undefined)], teamsLimits.body)
     return jsonPost(url, body)
   },
-  outcome: (answer) => (answer.status === 202 ? delivered(answer) : undefined),
 }
 
 /** `listed` is the number of further incidents to list; `undefined` means headline and link only. */

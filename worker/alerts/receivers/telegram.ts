@@ -72,7 +72,6 @@ export const telegram: ReceiverKind<Settings> = {
   traits: { lane: "chat", perMinute: 18, burst: 3, mute: {}, reminderEvery: undefined },
   secrets: ["token"],
   destination: ["url", "token", "chat_id", "thread_id"],
-  address: ({ url }) => url,
   request({ url, token, chat_id, thread_id }, notification, context) {
     const [chat = "", message = ""] = (context.reference ?? "").split("/")
     const edits = notification.action !== "trigger" && message !== ""

@@ -4,7 +4,7 @@
  * `incidents` lists the whole group.
  */
 import * as v from "valibot"
-import type { Notification, NotificationAction, NotifiedIncident, RequestContext } from "../notification.ts"
+import type { Notification, NotifiedIncident, RequestContext } from "../notification.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { isWebhookSecret, webhookHeaders } from "../standard-webhooks.ts"
 import { fitting, headline, isoTime, truncated } from "../text.ts"
@@ -38,13 +38,13 @@ type Settings = v.InferOutput<typeof webhookSchema>
 export const webhookLimits = { body: 20_000 } as const
 const detailMax = 2_048
 const textMax = 512
+const pastTense = { trigger: "opened", update: "updated", acknowledge: "acknowledged", resolve: "resolved" }
 
 export const webhook: ReceiverKind<Settings> = {
   traits: { lane: "webhook", perMinute: 120, burst: 20, mute: {}, reminderEvery: undefined },
   // The URL is a secret too, because many services have a credential in its path.
   secrets: ["url", "secret", "previous_secret", "password"],
   destination: ["url"],
-  address: ({ url }) => url,
   async request({ url, secret, previous_secret, ...credentials }, notification, context) {
     const body = bodyOf(notification, context)
     const content = {
@@ -65,24 +65,11 @@ function bodyOf(notification: Notification, { rendering }: RequestContext): stri
   const { incidents, action, at } = notification
   const body = (listed: number) => () =>
     JSON.stringify({
-      type: typeOf(action),
+      type: `incident.${pastTense[action]}`,
       timestamp: isoTime(at),
       data: dataOf(notification, incidents.slice(0, listed)),
     })
   return rendering === "minimal" ? body(1)() : fitting([body(50), body(10), body(1)], webhookLimits.body)
-}
-
-function typeOf(action: NotificationAction): string {
-  switch (action) {
-    case "trigger":
-      return "incident.opened"
-    case "update":
-      return "incident.updated"
-    case "acknowledge":
-      return "incident.acknowledged"
-    case "resolve":
-      return "incident.resolved"
-  }
 }
 
 function dataOf(notification: Notification, incidents: readonly NotifiedIncident[]): object {

@@ -2,10 +2,9 @@
 
 import type { EventKind } from "../../../protocol/events/catalogue.ts"
 import { receiverIn } from "../../../protocol/released-texts.ts"
-import type { WallTime } from "../../../protocol/units.ts"
-import { wallTime } from "../../../protocol/units.ts"
+import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import type { Incident } from "../incident.ts"
-import { matchesAll } from "./matchers.ts"
+import { type Label, matchesAll } from "./matchers.ts"
 import { type AlertRules, defaultTimings } from "./rules.ts"
 
 /** One receiver of one route or of one of its escalation steps. */
@@ -78,10 +77,7 @@ export function timingsOf(
   }
 }
 
-export function groupLabels(
-  route: number,
-  rules: AlertRules,
-): readonly ("kind" | "severity" | "site" | "node" | "subject")[] {
+export function groupLabels(route: number, rules: AlertRules): readonly Label[] {
   return rules.route[route]?.group_by ?? rules.group_by ?? defaultTimings.group_by
 }
 

@@ -15,8 +15,7 @@
  * receivers.
  */
 import * as v from "valibot"
-import type { ConfigPath } from "../../../protocol/configuration/errors.ts"
-import { dotted, nearest } from "../../../protocol/configuration/errors.ts"
+import { type ConfigPath, dotted, nearest } from "../../../protocol/configuration/errors.ts"
 import { type LocatedError, readToml, withPlaces } from "../../../protocol/configuration/toml/toml.ts"
 import { catalogue, knownEntry } from "../../../protocol/events/catalogue.ts"
 import { listOf } from "../../../protocol/list.ts"
@@ -24,7 +23,7 @@ import { err, ok, type Result } from "../../../protocol/result.ts"
 import { millis } from "../../../protocol/units.ts"
 import { severitySchema } from "../../../protocol/witness/schemas.ts"
 import { nameSetting } from "../receivers/kind.ts"
-import { type Receiver, receiverSchema, receiverTargets } from "../receivers/receiver.ts"
+import { type Receiver, receiverSchema } from "../receivers/receiver.ts"
 import { type TargetPolicy, webhookTarget } from "../target.ts"
 import { adviceOn, type KnownNames } from "./advice.ts"
 import { parseMatcher } from "./matchers.ts"
@@ -195,9 +194,7 @@ export function parseRules(
 /** Reads the settings of one receiver. Each error starts with its key. Never throws. */
 export function parseReceiver(settings: object, policy: TargetPolicy): Result<Receiver, readonly string[]> {
   const parsed = v.safeParse(receiverSchema, settings, { message: messageOf })
-  const problems = parsed.success
-    ? receiverTargets(parsed.output).flatMap((url) => refused(["url"], url, policy))
-    : parsed.issues.map(problemOf)
+  const problems = parsed.success ? refused(["url"], parsed.output.url, policy) : parsed.issues.map(problemOf)
   if (parsed.success && problems.length === 0) return ok(parsed.output)
   return err(
     problems.map(({ path, message }) => (path.length === 0 ? message : `${dotted(path)}: ${message}`)),
@@ -255,9 +252,7 @@ function contradictions(rules: Document, policy: TargetPolicy): readonly Problem
     ...Object.keys(rules.kind)
       .filter((kind) => knownEntry(kind) === undefined)
       .map((kind, index) => ({ path: ["kind", kind], message: missingKind(kind, index < suggestionsMax) })),
-    ...rules.receiver.flatMap((receiver, index) =>
-      receiverTargets(receiver).flatMap((url) => refused(["receiver", index, "url"], url, policy)),
-    ),
+    ...rules.receiver.flatMap(({ url }, index) => refused(["receiver", index, "url"], url, policy)),
     ...(rules.heartbeat === undefined ? [] : refused(["heartbeat", "url"], rules.heartbeat.url, policy)),
   ]
 }

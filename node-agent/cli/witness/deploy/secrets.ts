@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto"
 import { readNodeKey } from "../../../host/files/key.ts"
 import { fetchKeyUse, fetchWitnessKeys } from "../../../host/witness/keys.ts"
-import { type CommandFailure, failure, usageFailure, valid, warn } from "../../../processes/output.ts"
+import { failure, usageFailure, valid, warn } from "../../../processes/output.ts"
 import { readSecretInput } from "../../input.ts"
 import { readReceiverKeys } from "../secrets.ts"
 import { bindingOf, type Worker } from "./account.ts"
@@ -119,16 +119,16 @@ async function keptKeys(situation: DeployContext): Promise<KeysPlan> {
   if (listed.kind === "error") {
     // The first deployment with these options was interrupted before the witness had its address.
     if (deployment.isPending) return unchanged
-    throw refused(`keys can only be changed while the witness answers: ${listed.error}`)
+    throw failure(`keys can only be changed while the witness answers: ${listed.error}`)
   }
   if (nextKey !== undefined) {
-    if (nextKey.publicKey === current) throw refused("--next-key is the witness's current key")
+    if (nextKey.publicKey === current) throw failure("--next-key is the witness's current key")
     if (next !== undefined && next !== nextKey.publicKey)
-      throw refused(`a rotation to ${next} is in progress; complete it, or use --unset WITNESS_KEY_NEXT`)
+      throw failure(`a rotation to ${next} is in progress; complete it, or use --unset WITNESS_KEY_NEXT`)
     return { set: { WITNESS_KEY_NEXT: nextKey.text }, removesNextKey: false, expected }
   }
   if (key === undefined || ![current, next].includes(key.publicKey))
-    throw refused(
+    throw failure(
       `the witness has the key ${current}, which its clusters pin; to replace it, start a rotation with --next-key`,
     )
   if (key.publicKey === next && !values.force) await requireUnused(situation)
@@ -142,16 +142,12 @@ async function keptKeys(situation: DeployContext): Promise<KeysPlan> {
 async function requireUnused({ url, given, credential: known }: DeployContext): Promise<void> {
   const credential = given.credential ?? known
   const unknown = "cannot check whether clusters still need the old key"
-  if (credential === undefined) throw refused(`${unknown}; use --credential-file, or --force`)
+  if (credential === undefined) throw failure(`${unknown}; use --credential-file, or --force`)
   const use = await fetchKeyUse(url, credential)
-  if (use.kind === "error") throw refused(`${unknown}: ${use.error}`)
+  if (use.kind === "error") throw failure(`${unknown}: ${use.error}`)
   const clusters = use.value.clusters.map(({ cluster }) => cluster).join(", ")
   if (clusters !== "")
-    throw refused(
+    throw failure(
       `the old key is still needed by ${clusters}; see \`quorumbeat witness key-status\`, or use --force`,
     )
-}
-
-function refused(message: string): CommandFailure {
-  return failure(message)
 }

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto"
 import packageJson from "../../../../package.json" with { type: "json" }
-import { type CommandFailure, failure, usageFailure } from "../../../processes/output.ts"
+import { failure, usageFailure } from "../../../processes/output.ts"
 import { findAccount, findWorkers, isWitness, type Worker } from "./account.ts"
 import type { Cloudflare } from "./cloudflare.ts"
 import { Deployment } from "./deployment.ts"
@@ -36,11 +36,11 @@ export async function findTarget(
   const witnesses = workers.filter(isWitness)
   const named = workers.find(({ name }) => name === values.name)
   if (named !== undefined && !isWitness(named))
-    throw refused(`the Worker ${named.name} is not a Quorumbeat witness; choose another --name`)
+    throw failure(`the Worker ${named.name} is not a Quorumbeat witness; choose another --name`)
   const own = known.deployments.filter((each) => each.account === account)
   const unfinished = own.find(({ name, isPending }) => isPending && name === (values.name ?? name))
   if (named !== undefined && values.new && unfinished === undefined)
-    throw refused(`the witness ${named.name} exists; to upgrade it, leave out --new`)
+    throw failure(`the witness ${named.name} exists; to upgrade it, leave out --new`)
   const worker = values.new ? witnesses.find(({ name }) => name === unfinished?.name) : only(witnesses)
   if (worker !== undefined) {
     requireUpgrade(worker, values)
@@ -70,17 +70,17 @@ async function requireFirst(
   const [other] =
     values.name === undefined ? [] : (await findWorkers(api, account, undefined)).filter(isWitness)
   if (other !== undefined)
-    throw refused(
+    throw failure(
       `there is no Worker ${values.name}, but the account has the witness ${other.name}; ${advice}`,
     )
   const earlier = known.deployments.find((each) => !each.isPending && each.credential() !== undefined)
   if (earlier !== undefined)
-    throw refused(
+    throw failure(
       `this computer has deployed ${earlier.name} to account ${earlier.account}, but account ${account} has ` +
         `no witness; check the token and --account or, ${advice}`,
     )
   if (known.savedUrl !== undefined)
-    throw refused(
+    throw failure(
       `this computer uses the witness ${known.savedUrl}, which is not in account ${account}; ${advice}`,
     )
 }
@@ -88,12 +88,8 @@ async function requireFirst(
 function requireUpgrade(worker: Worker, { force }: DeployValues): void {
   const { name, migrationTag: tag = migrationTag } = worker
   const install = `this program is ${packageJson.version}; install a newer Quorumbeat`
-  if (tag !== migrationTag) throw refused(`${name} has the unknown migration ${tag}, and ${install}`)
+  if (tag !== migrationTag) throw failure(`${name} has the unknown migration ${tag}, and ${install}`)
   const newer = newerRelease(worker)
   if (newer !== undefined && !force)
-    throw refused(`${name} runs ${newer}, and ${install}, or downgrade the witness with --force`)
-}
-
-function refused(message: string): CommandFailure {
-  return failure(message)
+    throw failure(`${name} runs ${newer}, and ${install}, or downgrade the witness with --force`)
 }

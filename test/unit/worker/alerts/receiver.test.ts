@@ -1,20 +1,14 @@
 /** The settings that an operator may write, and how they are shown. */
 import * as v from "valibot"
 import { describe, expect, it } from "vitest"
-import {
-  describeReceiver,
-  receiverSchema,
-  receiverTargets,
-} from "../../../../worker/alerts/receivers/receiver.ts"
+import { describeReceiver, receiverSchema } from "../../../../worker/alerts/receivers/receiver.ts"
 import { webhookTarget } from "../../../../worker/alerts/target.ts"
 import { allReceivers, receivers } from "./notification-builder.ts"
 
 describe.each(allReceivers)("$kind", (receiver) => {
   it("accepts valid settings and has a target address", () => {
     expect(v.safeParse(receiverSchema, receiver)).toMatchObject({ success: true, output: receiver })
-    for (const target of receiverTargets(receiver)) {
-      expect(webhookTarget(target, "public")).toMatchObject({ kind: "ok" })
-    }
+    expect(webhookTarget(receiver.url, "public")).toMatchObject({ kind: "ok" })
   })
 
   it("is shown without its secrets", () => {
