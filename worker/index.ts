@@ -350,12 +350,9 @@ function nearOf(context: Context<Variables>): string | undefined {
 
 /** Responds with 405 to unsupported methods on known paths. */
 function refuseOtherMethods(routes: readonly RouterRoute[]): void {
-  const methods = new Map<string, readonly string[]>()
-  for (const { path, method } of routes) {
-    if (method !== "ALL") methods.set(path, [...(methods.get(path) ?? []), method])
-  }
-  for (const [path, known] of methods) {
-    const allow = known.join(", ")
+  const specific = routes.filter(({ method }) => method !== "ALL")
+  for (const [path, known] of Map.groupBy(specific, (route) => route.path)) {
+    const allow = known.map(({ method }) => method).join(", ")
     app.all(path, () => refusal("method-not-allowed", `it supports ${allow}`, { allow }))
   }
 }

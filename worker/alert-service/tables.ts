@@ -40,7 +40,7 @@ export class AlertTables {
   liveIncidents(now: WallTime): ReadonlyMap<string, Incident> {
     const from = "SELECT since_ms, id, text FROM incidents INDEXED BY incidents_by_end"
     const live = `${from} WHERE resolved_ms IS NULL UNION ALL ${from} WHERE resolved_ms > ? ORDER BY since_ms, id`
-    const incidents = this.#sql.rows(live, now - flapWindowMs).map(toIncident)
+    const incidents = this.#sql.documents<Incident>(live, now - flapWindowMs)
     return new Map(incidents.map((incident) => [symptomOf(incident.kind, incident.subject), incident]))
   }
 
@@ -48,12 +48,12 @@ export class AlertTables {
   newestIncidents(limit: number, cursor = newestOfAll): readonly Incident[] {
     const page =
       "SELECT text FROM incidents WHERE since_ms <= ? AND (since_ms < ? OR id > ?) ORDER BY since_ms DESC, id LIMIT ?"
-    return this.#sql.rows(page, cursor.time, cursor.time, cursor.id, limit).map(toIncident)
+    return this.#sql.documents<Incident>(page, cursor.time, cursor.time, cursor.id, limit)
   }
 
   incident(id: string): Incident | undefined {
     const newest = "SELECT text FROM incidents WHERE id >= ? AND id < ? ORDER BY +since_ms DESC LIMIT 1"
-    return this.#sql.rows(newest, id, `${id}g`).map(toIncident)[0]
+    return this.#sql.documents<Incident>(newest, id, `${id}g`)[0]
   }
 
   storeIncident(incident: Incident): void {
@@ -65,9 +65,7 @@ export class AlertTables {
   }
 
   groups(): ReadonlyMap<string, Group> {
-    const groups = this.#sql
-      .rows("SELECT text FROM groups")
-      .map(({ text }): Group => JSON.parse(String(text)))
+    const groups = this.#sql.documents<Group>("SELECT text FROM groups")
     return new Map(groups.map((group) => [group.key, group]))
   }
 
@@ -167,7 +165,7 @@ export class AlertTables {
   /** The silences that end at `from` or later. */
   silences(from: WallTime): readonly Silence[] {
     const ending = `SELECT text FROM silences INDEXED BY silences_by_end WHERE ${silenceEnd} >= ?`
-    return this.#sql.rows(ending, from).map(({ text }): Silence => JSON.parse(String(text)))
+    return this.#sql.documents(ending, from)
   }
 
   storeSilence(silence: Silence): void {
@@ -202,10 +200,6 @@ export class AlertTables {
       this.#sql.run(`DELETE FROM ${table}`)
     }
   }
-}
-
-function toIncident({ text }: Row): Incident {
-  return JSON.parse(String(text))
 }
 
 function toNotification(row: Row): QueuedNotification {

@@ -235,7 +235,7 @@ function begin(
   return new Map(incidents).set(symptom, noted(open, text, now))
 }
 
-/** Resolves an incident that has just opened if its condition has already ended (a late report). */
+/** Opens an incident, and resolves it at once if its condition has already ended (a late report). */
 function beginCondition(
   before: Incidents,
   entry: CatalogueEntry & { readonly effect: "opens" },

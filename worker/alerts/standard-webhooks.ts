@@ -30,7 +30,7 @@ export async function webhookHeaders(
   return {
     "webhook-id": content.id,
     "webhook-timestamp": String(content.timestamp),
-    "webhook-signature": signatures.join(" "),
+    ...(secrets.length > 0 && { "webhook-signature": signatures.join(" ") }),
   }
 }
 

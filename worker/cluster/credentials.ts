@@ -54,9 +54,7 @@ export class Credentials {
   }
 
   list(): readonly Credential[] {
-    return this.#sql
-      .rows("SELECT text FROM credentials ORDER BY id")
-      .map(({ text }) => JSON.parse(String(text)))
+    return this.#sql.documents("SELECT text FROM credentials ORDER BY id")
   }
 
   /** Creates a credential and returns its secret, which cannot be retrieved later. */

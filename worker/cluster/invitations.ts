@@ -137,8 +137,7 @@ export class Invitations {
 
   #read(condition: string, ...bindings: readonly string[]): readonly Invitation[] {
     if (!this.#tables.exist()) return []
-    const rows = this.#sql.rows(`SELECT text FROM settings WHERE ${condition}`, ...bindings)
-    return rows.map(({ text }) => JSON.parse(String(text)))
+    return this.#sql.documents(`SELECT text FROM settings WHERE ${condition}`, ...bindings)
   }
 
   #store(invitation: Invitation): InvitationAnswer {

@@ -11,8 +11,7 @@ export class Counter<Value> {
   }
 
   read(): Value | undefined {
-    const [row] = this.#sql.rows("SELECT text FROM counters WHERE name = ?", this.#name)
-    return row && JSON.parse(String(row.text))
+    return this.#sql.documents<Value>("SELECT text FROM counters WHERE name = ?", this.#name)[0]
   }
 
   store(value: Value): void {

@@ -9,6 +9,7 @@ import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../alerts/incident.ts"
+import type { RecordedEvent } from "../alerts/rules/rehearsal.ts"
 import type { TimeCursor } from "../common/page.ts"
 import type { KnownPlace } from "../common/place.ts"
 import type { CountedSql, Row } from "./sql.ts"
@@ -59,10 +60,6 @@ const migrations: readonly string[] = [
 /** An event that arrives after its own end is only a few posts late. */
 const eventsSearched = 500
 
-export interface StoredEvent extends PlacedEvent {
-  readonly recordedAt: WallTime
-}
-
 /** The record, the configuration, the events, and the registry's list of clusters. */
 export class Tables {
   readonly #sql: CountedSql
@@ -75,7 +72,7 @@ export class Tables {
   /** Whether the object has tables. A request for an unknown cluster must not create any. */
   exist(): boolean {
     const own = "SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = 'migrations' LIMIT 1"
-    this.#exist ||= this.#rows(own).length > 0
+    this.#exist ||= this.#sql.rows(own).length > 0
     return this.#exist
   }
 
@@ -86,46 +83,46 @@ export class Tables {
 
   /** Brings the tables to the newest version, within the caller's transaction. */
   migrate(): void {
-    this.#run("CREATE TABLE IF NOT EXISTS migrations (version INTEGER PRIMARY KEY)")
+    this.#sql.run("CREATE TABLE IF NOT EXISTS migrations (version INTEGER PRIMARY KEY)")
     const applied = this.#version()
     migrations.slice(applied).forEach((migration, index) => {
       // The runtime counts only the rows of a query's last statement.
-      for (const statement of migration.split(/(?<=;)\n/)) this.#run(statement)
-      this.#run("INSERT INTO migrations (version) VALUES (?)", applied + index + 1)
+      for (const statement of migration.split(/(?<=;)\n/)) this.#sql.run(statement)
+      this.#sql.run("INSERT INTO migrations (version) VALUES (?)", applied + index + 1)
     })
   }
 
   #version(): number {
-    const [done] = this.#rows("SELECT max(version) AS version FROM migrations")
+    const [done] = this.#sql.rows("SELECT max(version) AS version FROM migrations")
     return Number(done?.version ?? 0)
   }
 
   configuration(): { readonly cluster: string; readonly text: string } | undefined {
-    const [row] = this.#rows("SELECT cluster, text FROM configuration WHERE id = 1")
+    const [row] = this.#sql.rows("SELECT cluster, text FROM configuration WHERE id = 1")
     return row && { cluster: String(row.cluster), text: String(row.text) }
   }
 
   storeConfiguration(cluster: string, text: string): void {
-    this.#run("INSERT OR REPLACE INTO configuration (id, cluster, text) VALUES (1, ?, ?)", cluster, text)
+    this.#sql.run("INSERT OR REPLACE INTO configuration (id, cluster, text) VALUES (1, ?, ?)", cluster, text)
   }
 
   removeConfiguration(): void {
-    this.#run("DELETE FROM configuration")
+    this.#sql.run("DELETE FROM configuration")
   }
 
   record(): { readonly revision: number; readonly text: string } | undefined {
-    const [row] = this.#rows("SELECT revision, text FROM record WHERE id = 1")
+    const [row] = this.#sql.rows("SELECT revision, text FROM record WHERE id = 1")
     return row && { revision: Number(row.revision), text: String(row.text) }
   }
 
   createRecord(text: string): void {
-    this.#run("INSERT INTO record (id, revision, text) VALUES (1, 1, ?)", text)
+    this.#sql.run("INSERT INTO record (id, revision, text) VALUES (1, 1, ?)", text)
   }
 
   /** Compare-and-set: writes only if `revision` is the stored one. Returns whether it wrote. */
   replaceRecord(revision: number, text: string): boolean {
     return (
-      this.#run(
+      this.#sql.run(
         "UPDATE record SET revision = revision + 1, text = ? WHERE id = 1 AND revision = ?",
         text,
         revision,
@@ -137,7 +134,7 @@ export class Tables {
   unknownEvents(events: readonly PlacedEvent[]): readonly PlacedEvent[] {
     const known = new Set<string>()
     return events.filter(({ id }) => {
-      const unknown = !known.has(id) && this.#rows("SELECT 1 FROM events WHERE id = ?", id).length === 0
+      const unknown = !known.has(id) && this.#sql.rows("SELECT 1 FROM events WHERE id = ?", id).length === 0
       known.add(id)
       return unknown
     })
@@ -147,13 +144,13 @@ export class Tables {
     const { id, at, kind, subject, severity, detail, site, peer, node, cause, running } = event
     const place = JSON.stringify({ site, peer, node, cause, running })
     const insert = "INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
-    this.#run(insert, id, now, at, kind, subject, severity, detail, place)
+    this.#sql.run(insert, id, now, at, kind, subject, severity, detail, place)
   }
 
   /** One page of events, ordered by id, so that the next page can start without reading the earlier ones. */
-  eventsAfter(id: string, since: WallTime, limit: number): readonly StoredEvent[] {
+  eventsAfter(id: string, since: WallTime, limit: number): readonly RecordedEvent[] {
     const page = "SELECT * FROM events WHERE id > ? AND +recorded_ms >= ? ORDER BY id LIMIT ?"
-    return this.#rows(page, id, since, limit).map(toEvent)
+    return this.#sql.rows(page, id, since, limit).map(toEvent)
   }
 
   /** The ids of a node's recent events of these kinds about one subject. */
@@ -163,7 +160,9 @@ export class Tables {
       `SELECT id FROM (SELECT id, kind, subject FROM events ORDER BY recorded_ms DESC LIMIT ${eventsSearched}) ` +
       "WHERE id > ? AND id < ? AND subject = ? AND kind IN (SELECT value FROM json_each(?))"
     const prefix = `${node}:${node}-`
-    return this.#rows(own, prefix, `${prefix}~`, subject, JSON.stringify(kinds)).map(({ id }) => String(id))
+    return this.#sql
+      .rows(own, prefix, `${prefix}~`, subject, JSON.stringify(kinds))
+      .map(({ id }) => String(id))
   }
 
   /** The newest events before `cursor`, each as the JSON of the API, which the database writes faster. */
@@ -175,7 +174,7 @@ export class Tables {
     const written =
       `SELECT recorded_ms || '_' || event.id AS cursor, ${eventAsJson} AS json FROM events AS event ` +
       "WHERE recorded_ms <= ? AND (recorded_ms < ? OR id > ?) ORDER BY recorded_ms DESC, id LIMIT ?"
-    return this.#rows(written, time, time, id, limit).map((row) => ({
+    return this.#sql.rows(written, time, time, id, limit).map((row) => ({
       cursor: String(row.cursor),
       json: String(row.json),
     }))
@@ -183,45 +182,40 @@ export class Tables {
 
   /** Whether the cluster has moved to another object (SPEC W18). */
   isSealed(): boolean {
-    return this.#rows("SELECT 1 FROM seal").length > 0
+    return this.#sql.rows("SELECT 1 FROM seal").length > 0
   }
 
   seal(now: WallTime): void {
-    this.#run("INSERT OR IGNORE INTO seal (id, sealed_ms) VALUES (1, ?)", now)
+    this.#sql.run("INSERT OR IGNORE INTO seal (id, sealed_ms) VALUES (1, ?)", now)
   }
 
   registerCluster(name: string): void {
-    this.#run("INSERT OR IGNORE INTO clusters (name) VALUES (?)", name)
+    this.#sql.run("INSERT OR IGNORE INTO clusters (name) VALUES (?)", name)
   }
 
   unregisterCluster(name: string): void {
-    this.#run("DELETE FROM clusters WHERE name = ?", name)
+    this.#sql.run("DELETE FROM clusters WHERE name = ?", name)
   }
 
   registeredClusters(): readonly string[] {
-    return this.#rows("SELECT name FROM clusters ORDER BY name").map((row) => String(row.name))
+    return this.#sql.rows("SELECT name FROM clusters ORDER BY name").map((row) => String(row.name))
   }
 
   isRegistered(cluster: string): boolean {
-    return this.#rows("SELECT 1 FROM clusters WHERE name = ?", cluster).length > 0
+    return this.#sql.rows("SELECT 1 FROM clusters WHERE name = ?", cluster).length > 0
   }
 
   /** Kept when a cluster is deleted, because its lease epochs remain in its object. */
   place(cluster: string): KnownPlace | undefined {
-    const [row] = this.#rows("SELECT text FROM places WHERE cluster = ?", cluster)
-    return row && JSON.parse(String(row.text))
+    return this.#sql.documents<KnownPlace>("SELECT text FROM places WHERE cluster = ?", cluster)[0]
   }
 
   storePlace(cluster: string, place: KnownPlace): void {
-    this.#run("INSERT OR REPLACE INTO places (cluster, text) VALUES (?, ?)", cluster, JSON.stringify(place))
-  }
-
-  #run(query: string, ...bindings: readonly (string | number)[]): number {
-    return this.#sql.run(query, ...bindings)
-  }
-
-  #rows(query: string, ...bindings: readonly (string | number)[]): readonly Row[] {
-    return this.#sql.rows(query, ...bindings)
+    this.#sql.run(
+      "INSERT OR REPLACE INTO places (cluster, text) VALUES (?, ?)",
+      cluster,
+      JSON.stringify(place),
+    )
   }
 }
 
@@ -234,7 +228,7 @@ const eventAsJson = [
   "CASE place WHEN '{}' THEN '}' ELSE ',' || substr(place, 2) END",
 ].join(" || ")
 
-function toEvent(row: Row): StoredEvent {
+function toEvent(row: Row): RecordedEvent {
   return {
     id: String(row.id),
     kind: String(row.kind),

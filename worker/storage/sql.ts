@@ -30,6 +30,11 @@ export class CountedSql {
     return rows
   }
 
+  /** The column `text` of each row, parsed as JSON. */
+  documents<Value>(query: string, ...bindings: readonly (string | number)[]): readonly Value[] {
+    return this.rows(query, ...bindings).map(({ text }) => JSON.parse(String(text)))
+  }
+
   /** Rows read since the last `takeCounts`. */
   get rowsRead(): number {
     return this.#rowsRead

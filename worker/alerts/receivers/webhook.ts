@@ -53,10 +53,7 @@ export const webhook: ReceiverKind<Settings> = {
       body,
     }
     const secrets = [secret, previous_secret].filter((each) => each !== undefined)
-    const headers =
-      secrets.length === 0
-        ? { "webhook-id": content.id, "webhook-timestamp": String(content.timestamp) }
-        : await webhookHeaders(content, secrets)
+    const headers = await webhookHeaders(content, secrets)
     return jsonPost(url, body, { ...headers, ...authorization(credentials) })
   },
 }

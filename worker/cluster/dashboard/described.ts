@@ -20,20 +20,11 @@ export interface Described {
     readonly ttl_ms: number
     readonly holder?: { readonly site?: string; readonly members?: readonly number[] } | undefined
   }[]
-  readonly sites: readonly {
-    readonly site: string
-    readonly state: string
+  readonly sites: readonly (DescribedPast["sites"][number] & {
     readonly last_heard_at_ms?: number
-    /** The witness has lost track of the site's keepalives, and waits one more period. */
-    readonly assumed?: boolean | undefined
     readonly verdict?: ShownVerdict
-  }[]
-  readonly nodes: readonly {
-    readonly node: number
-    readonly site: string
-    readonly state: string
-    readonly last_heard_at_ms?: number
-  }[]
+  })[]
+  readonly nodes: readonly (DescribedPast["nodes"][number] & { readonly last_heard_at_ms?: number })[]
   readonly services: DescribedPast["services"]
   readonly incidents: readonly DescribedIncident[]
   readonly events: DescribedPast["events"]

@@ -17,7 +17,7 @@ import { clustersBody } from "./clusters.ts"
 import { commandFor, outcomeOf } from "./operations.ts"
 import { accessUserOf, cookieOf, endedCookie, isSignedOut, sessionOf, signOut } from "./session.ts"
 import { destinationOf, readSignIn, signInPage } from "./sign-in.ts"
-import { type PageName, pageBody, pages } from "./views.ts"
+import { pageBody, pages } from "./views.ts"
 
 /** Returns a credential's scope in a cluster, and its name. */
 export type Authorize = (
@@ -114,7 +114,7 @@ export function createDashboard(authorize: Authorize) {
     const missing = async (): Promise<Response> =>
       (await hasLeft(context, user)) ? signInFirst(context) : notFound(context)
     if (known === undefined) return missing()
-    const navigation = pages.map(({ name, ...link }) => ({ ...link, isHere: isSame(name, known.name) }))
+    const navigation = pages.map(({ name, ...link }) => ({ ...link, isHere: name === known.name }))
     const cluster = context.req.param("cluster")
     const frame = {
       title: known.label,
@@ -165,8 +165,6 @@ export function createDashboard(authorize: Authorize) {
 
   return app
 }
-
-const isSame = (a: PageName, b: PageName): boolean => a === b
 
 function viewerOf(context: Request, user: User) {
   const cluster = context.req.param("cluster") ?? ""

@@ -32,7 +32,7 @@ export async function ensureSubdomain(api: Cloudflare, account: string): Promise
   if (found !== undefined) return found.subdomain
   const subdomain = `qb-${randomBytes(6).toString("hex")}`
   const purpose = "register a workers.dev subdomain"
-  await api.call({ purpose, method: "PUT", path, body: json({ subdomain }) }, v.unknown())
+  await api.call({ purpose, method: "PUT", path, body: json({ subdomain }) })
   print(`registered ${subdomain}.workers.dev for the account`)
   return subdomain
 }

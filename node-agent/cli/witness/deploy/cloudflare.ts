@@ -99,7 +99,7 @@ export class Cloudflare {
   }
 
   /** Returns the call's `result`. Throws a `Refusal`. */
-  async call<T>(call: Call, schema: v.GenericSchema<unknown, T>): Promise<T> {
+  async call<T>(call: Call, schema: v.GenericSchema<unknown, T> = v.any()): Promise<T> {
     const { status, text } = await this.#send(call)
     const answer = v.safeParse(v.pipe(v.string(), v.parseJson(), envelope), text)
     const failure = `cannot ${call.purpose}`

@@ -100,10 +100,7 @@ export class Script {
       { name: "witness.js", isFile: true, type: "application/javascript+module", text: code.script },
     ])
     const path = `${this.#path}?excludeScript=true`
-    await this.#api.call(
-      { purpose: "upload the Worker", method: "PUT", path, body, isUnsafeToRepeat: true },
-      v.unknown(),
-    )
+    await this.#api.call({ purpose: "upload the Worker", method: "PUT", path, body, isUnsafeToRepeat: true })
   }
 
   async isOnWorkersDev(): Promise<boolean> {
@@ -115,10 +112,7 @@ export class Script {
     const body = json({ enabled: true, previews_enabled: false })
     const headers = { "cloudflare-workers-script-api-date": "2025-08-01" }
     const purpose = "enable the workers.dev address"
-    await this.#api.call(
-      { purpose, method: "POST", path: `${this.#path}/subdomain`, body, headers },
-      v.unknown(),
-    )
+    await this.#api.call({ purpose, method: "POST", path: `${this.#path}/subdomain`, body, headers })
   }
 
   /** Never takes the name away from another Worker or from a DNS record. */
@@ -133,22 +127,19 @@ export class Script {
       "the name must be unused and in a zone of this account, and the token needs the permission Workers " +
       "Routes Edit for that zone"
     const path = `${this.#path}/domains/records`
-    await this.#api.call({ purpose: `attach ${hostname}`, method: "PUT", path, body, advice }, v.unknown())
+    await this.#api.call({ purpose: `attach ${hostname}`, method: "PUT", path, body, advice })
   }
 
   async schedule(): Promise<void> {
     const body = json(crons.map((cron) => ({ cron })))
     const advice = "a free account has five cron triggers; if they are in use, remove one and run this again"
     const path = `${this.#path}/schedules`
-    await this.#api.call({ purpose: "set the cron trigger", method: "PUT", path, body, advice }, v.unknown())
+    await this.#api.call({ purpose: "set the cron trigger", method: "PUT", path, body, advice })
   }
 
   async deleteSecret(name: string): Promise<void> {
     const path = `${this.#path}/secrets/${name}`
-    await this.#api.call(
-      { purpose: `delete ${name}`, method: "DELETE", path, isUnsafeToRepeat: true },
-      v.unknown(),
-    )
+    await this.#api.call({ purpose: `delete ${name}`, method: "DELETE", path, isUnsafeToRepeat: true })
   }
 
   /** Returns the token that attaches the files to an upload of the Worker. */
