@@ -248,7 +248,7 @@ export class StoredOutbox {
     const { outcome, ...made } = await this.#attempt(notification, receiver, { reference, rendering })
     if (outcome === undefined) return this.#drop(due, skipReasonOf(receiver, notification.action))
     const now = readClock()
-    const result = { ...made, outcome, now, chance: Math.random() }
+    const result = { ...made, outcome, now, chance: chance() }
     this.#commit(settle(this.#outbox, due, traitsOf(receiver), result), now)
   }
 
@@ -336,4 +336,10 @@ interface AttemptResult {
   readonly status: number | undefined
   /** `undefined` if nothing was sent, because the service does not support the action. */
   readonly outcome: Outcome | undefined
+}
+
+/** A number in [0, 1), for the jitter of retries. */
+function chance(): number {
+  const [word] = crypto.getRandomValues(new Uint32Array(1))
+  return (word ?? 0) / 2 ** 32
 }

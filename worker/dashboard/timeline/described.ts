@@ -16,6 +16,7 @@ export interface DescribedPast {
   readonly sites: readonly {
     readonly site: string
     readonly state: string
+    /** The witness has lost track of the site's keepalives, and waits one more period. */
     readonly assumed?: boolean | undefined
   }[]
   readonly nodes: readonly { readonly node: number; readonly site: string; readonly state: string }[]
