@@ -22,7 +22,7 @@ import { WorldReplicas } from "./replicas/replicas.ts"
 import { WorldServices } from "./services.ts"
 import { Uplink } from "./uplink.ts"
 import { WorldWatchdogs } from "./watchdog.ts"
-import { WorldWitness } from "./witness.ts"
+import { SimulatedWitness } from "./witness.ts"
 
 export interface LogLine {
   readonly at: number
@@ -38,7 +38,7 @@ export type Cause = NodeEvent | { readonly kind: "started" }
 export class Simulator {
   readonly config: ClusterConfig
   readonly hosts = new Map<NodeId, Host>()
-  readonly witness: WorldWitness
+  readonly witness: SimulatedWitness
   readonly services: WorldServices
   readonly replicas: WorldReplicas
   readonly watchdogs: WorldWatchdogs
@@ -59,11 +59,11 @@ export class Simulator {
   protected readonly around: Environment
   readonly #agenda = new Agenda()
 
-  constructor(config: ClusterConfig, options: SimulatorOptions, hooks?: Hooks) {
+  constructor(config: ClusterConfig, options: SimulatorOptions, hooks?: Hooks, Witness = SimulatedWitness) {
     this.config = config
     this.options = { ...simulatorDefaults, rateError: config.timings.rho, ...options }
     this.random = createRandom(this.options.seed)
-    this.witness = new WorldWitness(
+    this.witness = new Witness(
       config,
       (delay, run) => this.after(delay, run),
       () => this.now,

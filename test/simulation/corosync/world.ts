@@ -18,11 +18,11 @@ import {
 } from "../../../node-agent/qnetd/vote/vote.ts"
 import { Agenda } from "../../../node-agent/simulation/agenda.ts"
 import { localTime, trueTime } from "../../../node-agent/simulation/machine.ts"
-import { WorldWitness } from "../../../node-agent/simulation/witness.ts"
 import { millis, nodeId, siteId } from "../../../protocol/units.ts"
 import { encodeReply, encodeSummary, parseReply, parseSummary } from "../../../protocol/witness/summaries.ts"
 import { type Bindings, identify } from "../../../worker/arbiter/machines.ts"
 import { configOf } from "../../support/layouts.ts"
+import { WorldWitness } from "../world/witness.ts"
 
 export interface ClusterOptions {
   readonly seed: number

@@ -10,7 +10,7 @@ import type { StartHold } from "../../../node-agent/core/step/start-hold.ts"
 import type { Environment } from "../../../node-agent/simulation/environment.ts"
 import { foundServices, type Host, localTime, trueTime } from "../../../node-agent/simulation/machine.ts"
 import type { startProcess } from "../../../node-agent/simulation/process.ts"
-import type { WorldWitness } from "../../../node-agent/simulation/witness.ts"
+import type { WorldWitness } from "./witness.ts"
 
 /** How its own agent can detect the copy. `identical`: it cannot, because address and firmware id are kept. */
 export type Likeness = StartHold["kind"] | "identical"

@@ -3,6 +3,7 @@
  * an oracle (`oracle/`) that checks after each step, in true time, the invariants. The oracle cannot be
  * switched off, and the tidy test lets no other test file use the bare simulator.
  */
+
 import type { NodeState } from "../../../node-agent/core/state.ts"
 import type { CommandResult, NodeEffect } from "../../../node-agent/core/step/effects.ts"
 import type { NodeEvent, OperatorCommand } from "../../../node-agent/core/step/events.ts"
@@ -32,6 +33,7 @@ import { Pauses, parted } from "./pauses.ts"
 import { WorldRingKeys } from "./ring-keys.ts"
 import { TimeDaemons } from "./time-daemons.ts"
 import { traceLine } from "./trace.ts"
+import { WorldWitness } from "./witness.ts"
 
 export type { LogLine } from "../../../node-agent/simulation/simulator.ts"
 
@@ -56,6 +58,7 @@ export interface Snapshot {
 }
 
 export class World extends Simulator {
+  declare readonly witness: WorldWitness
   readonly copies: WorldCopies
   readonly ringKeys: WorldRingKeys
   readonly books: Books
@@ -68,29 +71,34 @@ export class World extends Simulator {
   #nextRequest = 1
 
   constructor(config: ClusterConfig, { trace, healthEvery = 0, ...options }: WorldOptions = {}) {
-    super(config, options, {
-      posted: (host, counter) => this.#oracle.grants.posted(host, counter, this.now),
-      granted: (host, answer) => this.#oracle.grants.granted(host, answer),
-      serviceStarted: (host, service) => this.#oracle.leaseFiles.started(host, service, this.now),
-      serviceStopping: (host, service) => checkDependents(host, service, violated),
-      resourceStopping: (host, service, resource, stillRunning) =>
-        checkResources(host, { service, resource, stillRunning }, violated),
-      acceptsLease: (host, service, lease) => {
-        this.#oracle.leaseFiles.ordered(host, service, lease)
-        return this.#leaseDisks.takes(host, service)
+    super(
+      config,
+      options,
+      {
+        posted: (host, counter) => this.#oracle.grants.posted(host, counter, this.now),
+        granted: (host, answer) => this.#oracle.grants.granted(host, answer),
+        serviceStarted: (host, service) => this.#oracle.leaseFiles.started(host, service, this.now),
+        serviceStopping: (host, service) => checkDependents(host, service, violated),
+        resourceStopping: (host, service, resource, stillRunning) =>
+          checkResources(host, { service, resource, stillRunning }, violated),
+        acceptsLease: (host, service, lease) => {
+          this.#oracle.leaseFiles.ordered(host, service, lease)
+          return this.#leaseDisks.takes(host, service)
+        },
+        leaseWritten: (host, service) => this.#oracle.leaseFiles.leased(host, service, this.now),
+        leaseRewritten: (host, service) => this.#oracle.leaseFiles.adjusted(host, service, this.now),
+        promoted: (host, service) => this.books.promoted(host.id, service),
+        opened: (host, service, data) => this.books.read(host.id, service, data),
+        acknowledged: (host, service, write) => {
+          this.books.acknowledge(host.id, service, write)
+          const config = host.config.services.find(({ name }) => name === service)
+          if (config !== undefined) this.books.checkCopies(config, write)
+        },
+        replaced: (host, service, old) => this.books.replaced(host.id, service, old),
+        replicated: () => this.books.check(),
       },
-      leaseWritten: (host, service) => this.#oracle.leaseFiles.leased(host, service, this.now),
-      leaseRewritten: (host, service) => this.#oracle.leaseFiles.adjusted(host, service, this.now),
-      promoted: (host, service) => this.books.promoted(host.id, service),
-      opened: (host, service, data) => this.books.read(host.id, service, data),
-      acknowledged: (host, service, write) => {
-        this.books.acknowledge(host.id, service, write)
-        const config = host.config.services.find(({ name }) => name === service)
-        if (config !== undefined) this.books.checkCopies(config, write)
-      },
-      replaced: (host, service, old) => this.books.replaced(host.id, service, old),
-      replicated: () => this.books.check(),
-    })
+      WorldWitness,
+    )
     const { around, hosts, witness } = this
     this.#trace = trace
     this.#healthEvery = healthEvery
