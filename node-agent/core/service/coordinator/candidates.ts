@@ -15,7 +15,7 @@ import type { ReportedPhase } from "../../replicated/messages.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import { bestOf, flawOn, unpassedOn } from "../checks/results.ts"
 import { missingOn } from "../clones.ts"
-import { furthestOf, replicaObstacle } from "../replicas/candidates.ts"
+import { furthestOf, replicaObstacle, type ServiceInView } from "../replicas/candidates.ts"
 import type { TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { pauseOf } from "./failures.ts"
@@ -38,11 +38,7 @@ export interface Assumptions {
   readonly dataObstacle: (service: ServiceName, member: NodeId) => Exclusion | undefined
 }
 
-export interface Candidacy extends Round {
-  readonly service: ServiceConfig
-  readonly record: ServiceRecord
-  readonly view: View
-}
+export type Candidacy = Round & ServiceInView
 
 /**
  * Among the nodes that do best in the preferred checks, the operator's choice comes first, then the node
@@ -228,4 +224,12 @@ export function obstaclesHere(node: ServiceState, candidacy: Candidacy): readonl
     const obstacle = obstacleOf(node, candidacy, id)
     return obstacle === undefined ? [] : [{ node: name, ...obstacle }]
   })
+}
+
+export function candidacyOf(node: ServiceState, name: ServiceName, now: Instant): Candidacy | undefined {
+  const service = node.config.services.find((each) => each.name === name)
+  const record = node.ordered.services.find((each) => each.service === name)
+  const { view } = node
+  if (service === undefined || record === undefined || view === undefined) return undefined
+  return { service, record, view, planned: view.assigning, condemned: undefined, now }
 }

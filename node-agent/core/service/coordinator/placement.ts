@@ -31,7 +31,7 @@ import { preparationOf } from "../replicas/preparation.ts"
 import { currentAssignment } from "../replicas/sets.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
-import { type Candidacy, failbackOf, noNodeAble, type Round, targetOf } from "./candidates.ts"
+import { candidacyOf, failbackOf, noNodeAble, type Round, targetOf } from "./candidates.ts"
 import { isOperatorNeeded } from "./fencing.ts"
 import type { Reason, RevokeReason } from "./reasons.ts"
 import { isUrgent, leavingPrerequisite, reasonToStop, type Situation, stopsAfter } from "./revocation.ts"
@@ -107,17 +107,14 @@ function situationOf(node: ServiceState, service: ServiceConfig, round: Round): 
   return { service, record, ticket, view, ...round }
 }
 
-const noPlan: Candidacy["planned"] = new Map()
-
 /** Conditions that move a service once they have lasted: a failback, or the results of health checks. */
 export function pendingMoves(node: ServiceState, now: Instant): readonly TimedCondition[] {
-  const { view } = node
-  if (view === undefined) return []
   return node.config.services.flatMap((service) => {
-    const record = node.ordered.services.find((each) => each.service === service.name)
-    if (record === undefined || (service.failbackAfter === undefined && !hasChecks(service))) return []
-    const candidacy = { service, record, view, planned: view.assigning, now, condemned: undefined }
-    const failback = record.assignment && failbackOf(node, candidacy, record.assignment.owner)
+    if (service.failbackAfter === undefined && !hasChecks(service)) return []
+    const candidacy = candidacyOf(node, service.name, now)
+    if (candidacy === undefined) return []
+    const { assignment } = candidacy.record
+    const failback = assignment && failbackOf(node, candidacy, assignment.owner)
     return [...(failback === undefined ? [] : [failback]), ...settlingChecks(node, candidacy)]
   })
 }
@@ -288,13 +285,11 @@ function remoteSuspects(node: ServiceState, { service, record, ticket }: Situati
 
 /** Whether no previous owner can still act. A site that gets the ticket then needs no fencing (SPEC W13). */
 export function isSettled(node: ServiceState, service: ServiceConfig, now: Instant): boolean {
-  const record = node.ordered.services.find((each) => each.service === service.name)
+  const candidacy = candidacyOf(node, service.name, now)
   const ticket = node.tickets.get(service.ticket)
-  const { view } = node
-  if (record === undefined || ticket === undefined || view === undefined || record.assignment !== undefined)
-    return false
-  const situation = { service, record, ticket, view, now, planned: noPlan, condemned: undefined }
-  const assignedHere = record.provenAt === ticket.epoch && ticket.epoch > 0
+  if (candidacy === undefined || ticket === undefined || candidacy.record.assignment) return false
+  const situation = { ...candidacy, ticket }
+  const assignedHere = candidacy.record.provenAt === ticket.epoch && ticket.epoch > 0
   return (
     localSuspects(node, situation).length === 0 &&
     (assignedHere || remoteSuspects(node, situation).length === 0)

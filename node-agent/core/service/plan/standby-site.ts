@@ -14,7 +14,7 @@ import { nameOf } from "../../step/step.ts"
 import { isHeard, siteOf } from "../../ticket/in-sync-sites.ts"
 import { takeoverAt } from "../../ticket/reports/standby-reports.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
-import { type ExcludedNode, excludedText, reasonText } from "../coordinator/reasons.ts"
+import { type ExcludedNode, excludedText, reasonClause, reasonText } from "../coordinator/reasons.ts"
 import { unfenceableElsewhere } from "../grade.ts"
 import { heldBack, readinessHere, sitesOfTicket } from "../replicas/readiness.ts"
 import type { ServiceState } from "../state.ts"
@@ -74,7 +74,7 @@ export function takeoverBy(outcome: Outcome | undefined, site: SiteId): Takeover
   if ("excluded" in reason)
     return { readiness: "not-ready", cause: causeOf(reason.excluded), reason: excludedText(reason.excluded) }
   return reason.code === "starts-after"
-    ? { readiness: "not-ready", cause: "prerequisite", reason: `it ${reasonText(reason)}` }
+    ? { readiness: "not-ready", cause: "prerequisite", reason: reasonClause(reason) }
     : { readiness: "unknown", reason: reasonText(reason) }
 }
 

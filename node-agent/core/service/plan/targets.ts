@@ -13,7 +13,7 @@ import { nameOf } from "../../step/step.ts"
 import { abilityAt, siteOf } from "../../ticket/in-sync-sites.ts"
 import { takeoverAt } from "../../ticket/reports/standby-reports.ts"
 import {
-  type Candidacy,
+  candidacyOf,
   obstacleOf,
   obstaclesHere,
   targetOf,
@@ -149,12 +149,4 @@ function stoppedWith({ config, ordered }: ServiceState, name: ServiceName, to?: 
 function outagesAfter(node: ServiceState, command: OperatorCommand, now: Instant): string {
   const stranded = node.view === undefined ? [] : [...strandedBy(hypothesisOf(node, node.view, now), command)]
   return stranded.map(([name, reason]) => `; ${name} stops, because ${reasonClause(reason)}`).join("")
-}
-
-function candidacyOf(node: ServiceState, name: ServiceName, now: Instant): Candidacy | undefined {
-  const service = node.config.services.find((each) => each.name === name)
-  const record = node.ordered.services.find((each) => each.service === name)
-  const { view } = node
-  if (service === undefined || record === undefined || view === undefined) return undefined
-  return { service, record, view, planned: view.assigning, condemned: undefined, now }
 }

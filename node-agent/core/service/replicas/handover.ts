@@ -28,7 +28,7 @@ import { updateTicket } from "../../ticket/site-vote.ts"
 import type { TicketState } from "../../ticket/state.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
 import { isLossAccepted, unheardSites } from "../../ticket/words.ts"
-import { type Candidacy, noNodeAble, obstacleBesideData } from "../coordinator/candidates.ts"
+import { type Candidacy, candidacyOf, noNodeAble, obstacleBesideData } from "../coordinator/candidates.ts"
 import type { Reason } from "../coordinator/reasons.ts"
 import { hasLasted } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
@@ -64,15 +64,9 @@ function situationsOn(node: ServiceState, { ticket }: TicketState, now: Instant)
   if (!needsTicket(node, ticket)) return []
   const services = node.config.services.filter((service) => service.ticket === ticket)
   if (!services.some(({ replicas }) => replicas === true)) return []
-  const situations = services.flatMap((service) => situationOf(node, service, now) ?? [])
+  const situations = services.flatMap((service) => candidacyOf(node, service.name, now) ?? [])
   const isKept = (each: Candidacy) => isPaused(node, each) || isLossAccepted(node, each.service)
   return situations.length < services.length || situations.some(isKept) ? [] : situations
-}
-
-function situationOf(node: ServiceState, service: ServiceConfig, now: Instant): Candidacy | undefined {
-  const { view, ordered } = node
-  const record = ordered.services.find((each) => each.service === service.name)
-  return view && record && { service, record, view, planned: view.assigning, condemned: undefined, now }
 }
 
 /** Whether the service is deliberately not started at this site. */
@@ -177,7 +171,7 @@ function standingBackSince(
 
 /** The eligibility of this site's nodes, which the coordinator reports to the other sites. */
 export function abilityOf(node: ServiceState, service: ServiceConfig, now: Instant): Ability | undefined {
-  const situation = situationOf(node, service, now)
+  const situation = candidacyOf(node, service.name, now)
   if (situation === undefined) return undefined
   const state = node.tickets.get(service.ticket)
   const { departing } = situation.view
@@ -211,7 +205,7 @@ export function whyLeftToSilentSite(
   now: Instant,
 ): Reason | undefined {
   const state = node.tickets.get(service.ticket)
-  const situation = situationOf(node, service, now)
+  const situation = candidacyOf(node, service.name, now)
   if (state?.handover !== "left" || situation === undefined) return undefined
   if (state.stoodBackAt !== undefined)
     return { code: "newer-data-possible", sites: otherSitesOf(node, state.ticket) }

@@ -19,7 +19,7 @@ import { newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
 import { type SilentVoter, silentVoters } from "../../ticket/set-voters.ts"
 import { witnessVoter } from "../../ticket/votes.ts"
 import { mayBeAwake } from "../../ticket/waking.ts"
-import { obstacleOf, withExpectedObstacles } from "../coordinator/candidates.ts"
+import { candidacyOf, obstacleBesideData, withExpectedObstacles } from "../coordinator/candidates.ts"
 import { type ExcludedNode, type Exclusion, excludedText } from "../coordinator/reasons.ts"
 import { reasonNotToStart } from "../coordinator/sequence.ts"
 import type { ServiceState } from "../state.ts"
@@ -107,11 +107,9 @@ function obstacleOn(
   id: NodeId,
   now: Instant,
 ): Exclusion | undefined {
-  const view = node.view && withExpectedObstacles(node.view)
-  const record = node.ordered.services.find((each) => each.service === service.name)
-  if (view === undefined || record === undefined) return { code: "offline" }
-  const { replicas: _, ...plain } = service
-  return obstacleOf(node, { service: plain, record, view, planned: new Map(), condemned: undefined, now }, id)
+  const candidacy = candidacyOf(node, service.name, now)
+  if (candidacy === undefined) return { code: "offline" }
+  return obstacleBesideData(node, { ...candidacy, view: withExpectedObstacles(candidacy.view) }, id)
 }
 
 function unable(node: ServiceState, here: readonly NodeId[], excluded: readonly ExcludedNode[]): Unreadiness {
