@@ -76,6 +76,9 @@ async function remove(name: string, asked: RemoveOptions): Promise<number> {
     return exitStatus.done
   }
   refuseHere(active, node, findSelf(active, (await freshStatus(runtimeDirectory)).node.name))
+  // A node that has just stopped counts as heard for a moment longer.
+  const isDecided = ({ peers }: NodeStatus) => peers.find(({ id }) => id === node.id)?.state !== "init"
+  await awaitStatus(`${node.name} to join or fall silent`, runtimeDirectory, failoverTimeout, isDecided)
   const status = await awaitQuorum(runtimeDirectory, failoverTimeout)
   refuseNow(active, node, status)
   const members = active.nodes.filter((each) => isMember(status, each)).map(({ id }) => id)

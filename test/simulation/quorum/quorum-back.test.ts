@@ -166,6 +166,8 @@ test("[VL8] [VL6] nothing from before starts before it knows what the other one 
   world.host(2).diskFull = false
   expect(world.runUntil(runsIn(1), 30_000)).toBe(true)
   world.run(3000)
+  // The delivery waits until node 2 repeats its write.
+  world.runUntil(() => world.core(1).activations.get(ledger)?.epoch !== undefined, 5000)
   expect(world.core(1).activations.get(ledger)).toMatchObject({ phase: "stopped", epoch: expect.any(String) })
   give(0)
   expect(world.runUntil(runsIn(0), 30_000)).toBe(true)

@@ -34,7 +34,11 @@ const unknownKeys: readonly Refusal[] = [
     at: ["timings", "lease"],
     message: "unknown key, did you mean lease_ms?",
   },
-  { path: ["witness", "key"], value: "", message: "unknown key, expected one of url, public_key" },
+  {
+    path: ["witness", "key"],
+    value: "",
+    message: "unknown key, expected one of url, public_key, brief_votes",
+  },
   { path: ["site", 1, "polciy"], value: "split", message: "unknown key, did you mean policy?" },
   { path: ["node", 3, "vote"], value: 1, message: "unknown key, did you mean votes?" },
   {
