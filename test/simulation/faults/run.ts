@@ -294,6 +294,7 @@ function recover(
       }
     }
     if (hasDatabase) decideIfAsked(world)
+    moveCompanions(world)
     if (hasDatabase && world.now - from > bound / 2) moveSharedTicket(world)
     if (world.runUntil(() => missing().length === 0, commandEvery) && hasDatabase)
       takesWrites(world, commandEvery)
@@ -302,4 +303,14 @@ function recover(
   const what = missing().length > 0 ? `${missing().join(", ")} not active` : "no write is acknowledged"
   const stuck = recovered ? undefined : `${what}: ${overviewOf(world)}`
   return { stuck, recovery: world.now - from }
+}
+
+/** A live change may have taken the companion's node from a dependent, which never moves its companion. */
+function moveCompanions(world: World): void {
+  for (const { id, node } of world.hosts.values())
+    for (const { nodes, onlyWith = [] } of node?.config.services ?? []) {
+      const to = nodes.includes(id) ? undefined : nodes.find((each) => node?.view?.members.includes(each))
+      const service = onlyWith.find((name) => world.active(name).includes(id))
+      if (to !== undefined && service !== undefined) world.command(id, { kind: "service-move", service, to })
+    }
 }

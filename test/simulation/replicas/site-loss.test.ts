@@ -407,3 +407,14 @@ test('writes that alone = "wait" blocks are critical', () => {
   expect(judge(answerAt(world, 1)).state).toBe("degraded")
   expect(findingsIn(answerAt(world, 1)).result).toBe("CRITICAL")
 })
+
+test("a site that learns late that it was dropped gives no time for that", () => {
+  const world = started("2x1", { ...inSync, patience: millis(1_000) })
+  world.powerOff(2)
+  world.run(15_000)
+  world.powerOff(1)
+  world.start(2)
+  world.run(15_000)
+  expect(textAt(world, 2)).toContain("not in sync")
+  expect(textAt(world, 2)).not.toContain("since")
+})

@@ -88,6 +88,8 @@ function watchSpread(
 ): Pick<SiteWatch, "isSpread" | "since"> {
   const nodes = newestSet(node, service)?.nodes ?? []
   const isSpread = nodes.some((id) => siteOf(node, id) !== siteOf(node, nodes[0]))
+  // Another site may learn of the change much later, and its time would hide lost writes.
+  if (siteOf(node, nodes[0]) !== node.self.site) return { isSpread, since: undefined }
   return { isSpread, since: before === undefined || before.isSpread === isSpread ? before?.since : node.wall }
 }
 
