@@ -109,6 +109,11 @@ function acceptLoss(world: World, node: NodeId): void {
     .filter(({ site }) => site !== world.host(node).site)
     .map(({ id }) => id)
   world.powerOff(...others)
+  // A node that has lost its state needs this before it uses the witness's vote.
+  if (world.core(node).witness.quarantine !== undefined) {
+    world.command(node, { kind: "witness-accept" })
+    world.run(15_000)
+  }
   world.run(15_000)
   world.command(node, command)
   takesWrites(world, 15_000)

@@ -41,3 +41,7 @@ test.each([
 test("[RS17] the refusal of accept-loss leads on if the site with the ticket has lost its only copy", () => {
   expect(runDiskSeed({ seed: 4800100, duration: 45_000 })).toMatchObject({ violations: [], stuck: undefined })
 })
+
+test("[RS11] a confirmation counts although its disk is wiped while it is on its way", () => {
+  expect(runDiskSeed({ seed: 4802100, duration }).violations).toEqual([])
+})

@@ -38,6 +38,8 @@ interface AcceptedLoss {
 type DiskOf = (node: NodeId, service: ServiceName) => { data: Data; setAside: readonly Data[] }
 
 export class Books {
+  /** What a disk had when a fault destroyed it. Its confirmations may still be on their way. */
+  readonly #destroyed = new Map<string, Data>()
   /** The last acknowledged write of each service. */
   readonly #acknowledged = new Map<ServiceName, Write>()
   /** Keys `node:service`: the disk lost writes, so the node is in the set by mistake. */
@@ -95,7 +97,11 @@ export class Books {
 
   /** Where writes wait for replicas, one that was acknowledged is on enough disks (SPEC RS11). */
   checkCopies({ name, nodes, alone, synchronous = 1 }: ServiceConfig, write: Write): void {
-    const copies = nodes.filter((node) => contains(this.#dataOf(node, name), write)).length
+    const copies = nodes.filter((node) =>
+      [this.#dataOf(node, name), this.#destroyed.get(`${node}:${name}`)].some((data) =>
+        contains(data, write),
+      ),
+    ).length
     if (alone === "wait" && copies <= synchronous)
       this.#violated("RS11", `${name}: a write is acknowledged that ${copies} nodes have`)
   }
@@ -107,6 +113,7 @@ export class Books {
   }
 
   broke(node: NodeId, service: ServiceName): void {
+    this.#destroyed.set(`${node}:${service}`, this.#dataOf(node, service))
     this.#broken.add(`${node}:${service}`)
   }
 
