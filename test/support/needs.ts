@@ -30,7 +30,17 @@ const corosyncPages = ["proxmox-page", "pcs-page", "qnetd-changes", "forced-quor
 
 const cutOvers = ["from-keepalived", "from-pacemaker"]
 
-const withContainers = ["readme", "readme-own-witness", "service-add", "debian-units", "recipes", ...cutOvers]
+const firstYear = ["routine-page"]
+
+const withContainers = [
+  ...firstYear,
+  "readme",
+  "readme-own-witness",
+  "service-add",
+  "debian-units",
+  "recipes",
+  ...cutOvers,
+]
 
 const withCorosync = [
   "qnetd",

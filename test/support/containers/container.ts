@@ -91,6 +91,14 @@ export class Container {
     })
   }
 
+  /** Runs `reboot` or `poweroff`, and resolves when the machine is down. It stays off until `turnOn`. */
+  async shutDown(command: string): Promise<void> {
+    const { output } = await this.run(command)
+    const timeout = { what: `${this.name} shuts down`, limit: 180_000, interval: 100, instead: () => output }
+    await waitFor(timeout, () => (this.#nspawn?.isRunning ? undefined : true))
+    await this.cutPower()
+  }
+
   /** No packet leaves the machine from now on. Its processes and its kernel's addresses and rules are lost. */
   async cutPower(): Promise<void> {
     const { network } = this.#around

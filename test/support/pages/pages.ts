@@ -50,7 +50,7 @@ export function blocksBelow(page: string, heading: string): readonly Block[] {
   const lines = readPage(page).split("\n")
   const first = lines.indexOf(heading)
   const end = lines.findIndex((line, index) => index > first && /^#+ /.test(line))
-  return blocksOf(page).filter(({ line }) => first < line && line < end)
+  return blocksOf(page).filter(({ line }) => first >= 0 && first < line && (end < 0 || line < end))
 }
 
 /** A page without its blocks. */
