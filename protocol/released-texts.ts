@@ -27,7 +27,7 @@ export function silenceReasonIn(subject: string): string | undefined {
   return /^\d+ matchers: (.*)$/s.exec(subject)?.[1]
 }
 
-/** What an agent adds to its acceptance of a command. `undefined` if the answer is something else. */
+/** Agents before 0.4.0 accept a command without `remarks`. `undefined` if the answer is no acceptance. */
 export function remarksOfAcceptance(answer: string): readonly string[] | undefined {
   const [first = "", ...remarks] = answer.split("; ")
   return /^[a-z-]+ is ordered$/.test(first) ? remarks : undefined

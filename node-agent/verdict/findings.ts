@@ -59,7 +59,7 @@ function faultWords(fault: NodeFault, node: string): Words {
       // A node that this agent has never heard from may be missing its files.
       const joining = fault.wasHeard ? "" : " If its join was interrupted, repeat quorumbeat invite and join."
       const start = `Start ${node} and its agent (systemctl start quorumbeat).${joining}`
-      const outside = `It is heard, but has not joinedProblems. If this lasts, run quorumbeat doctor here and on ${node}.`
+      const outside = `It is heard, but has not joined. If this lasts, run quorumbeat doctor here and on ${node}.`
       return [`node ${node} is ${fault.state}`, fault.state === "down" ? start : outside]
     }
     case "no-uplink":

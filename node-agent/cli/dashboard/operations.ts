@@ -88,7 +88,7 @@ export class Operations {
 export function outcomeOf(recorded: string, result: CommandResult): ActionResult {
   if (result.kind === "refused")
     return { message: result.message, isDone: false, isUncertain: result.reason === "timeout" }
-  const warnings = remarksOfAcceptance(result.message)
+  const warnings = result.remarks ?? remarksOfAcceptance(result.message)
   if (warnings === undefined) return { message: result.message, isDone: true }
   const phrase = commandPhrase(recorded)
   if (warnings.length > 0) return { message: `Accepted: ${phrase}`, isDone: true, warnings }

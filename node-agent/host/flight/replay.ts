@@ -132,6 +132,8 @@ function differencesOf(
     .flatMap((effect, index) => fieldDifferences(effect.kind, effect, now[index]))
     // Most slots are missing in 0.2.0 records. A slot follows from the frame kind, which is compared below.
     .filter(({ what, recorded: value }) => what !== "send.slot" || value !== "nothing")
+    // Records before 0.4.0 have no remarks. The message repeats them.
+    .filter(({ what }) => what !== "answer-operator.result.remarks")
   const frames = (bodies: readonly Uint8Array[]): string =>
     bodies.map((body) => Buffer.from(body).toString("hex")).join(" ")
   const [sealedThen, sealedNow] = [frames(recorded.sealed), frames(sealed)]

@@ -79,7 +79,7 @@ const apart = [
   // Its summaries name no start.
   /^state\.startId /,
   // An operator's command of then has no words about what it leads to.
-  /^state\.operator\.requests\[\]\.consequence /,
+  /^state\.operator\.requests\[\]\.consequences?\b/,
   /^state\.(ring\.log|left\.messages)\[\]\.parsed/,
   /\.environment\./,
 ]

@@ -10,7 +10,16 @@ it("writes a duration in at most two units", () => {
   expect(written).toEqual(["0 s", "250 ms", "1 min", "1 min 30 s", "1 h 30 min", "4 h", "1 d 1 h"])
 })
 
-it("says what an accepted command will do, and warns of what delays it", () => {
+it("takes the remarks of an acceptance from their field, whatever its sentence says", () => {
+  const remarks = ["n2 is unable: a; b"]
+  expect(outcomeOf("service-move web n2", { kind: "done", message: "stored", remarks }).warnings).toEqual(
+    remarks,
+  )
+  const row = { at: 0, by: "Ada", what: "service-move web n2", result: "stored", remarks }
+  expect(toHtml(changes({ rows: [row] }))).toContain(">Accepted; n2 is unable: a; b<")
+})
+
+it("says what a command that an older agent accepted will do, and warns of what delays it", () => {
   const move = (message: string) => outcomeOf("service-move web n2", { kind: "done", message })
   expect(move("service-move is ordered")).toEqual({
     isDone: true,

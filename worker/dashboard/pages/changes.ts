@@ -13,6 +13,8 @@ export interface ChangeRow {
   readonly what: string
   /** The agent's answer. The witness records only what it has done. */
   readonly result?: string
+  /** Set if the cluster accepted the command. */
+  readonly remarks?: readonly string[] | undefined
   /** The page of the changed object. */
   readonly href?: string
 }
@@ -24,10 +26,10 @@ export interface ChangeList {
 
 export function changes({ rows, hasMore }: ChangeList): Element {
   const hasResults = rows.some(({ result }) => result !== undefined)
-  const cells = ({ at, by, what, result = "", href }: ChangeRow) => {
+  const cells = ({ at, by, what, result = "", remarks, href }: ChangeRow) => {
     const text = commandPhrase(what).replace(/^./, (first) => first.toUpperCase())
     const change = href === undefined ? text : h("a", { href }, text)
-    return [change, by, ...(hasResults ? [resultText(result)] : []), time(at)]
+    return [change, by, ...(hasResults ? [resultText(result, remarks)] : []), time(at)]
   }
   return h(
     "div",
@@ -49,7 +51,6 @@ export function changes({ rows, hasMore }: ChangeList): Element {
   )
 }
 
-function resultText(answer: string): string {
-  const remarks = remarksOfAcceptance(answer)
+function resultText(answer: string, remarks = remarksOfAcceptance(answer)): string {
   return remarks === undefined ? answer : ["Accepted", ...remarks].join("; ")
 }

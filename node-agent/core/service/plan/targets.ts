@@ -92,29 +92,33 @@ export function obstacleOnNode(
 }
 
 /** Consequences of the command that the operator should know about. Empty if there are none. */
-export function consequenceOf(node: ServiceState, command: OperatorCommand, now: Instant): string {
+export function consequencesOf(
+  node: ServiceState,
+  command: OperatorCommand,
+  now: Instant,
+): readonly string[] {
   if (command.kind === "service-stop") return stoppedWith(node, command.service)
   if (command.kind === "service-move") {
     const obstacle = obstacleOnNode(node, command.service, command.to, now)
     if (obstacle === undefined)
-      return stoppedWith(node, command.service, command.to) + outagesAfter(node, command, now)
-    if (isInMaintenance(node.ordered, command.service)) return ""
-    return `; ${obstacle}, so ${command.service} moves there once that is resolved`
+      return [...stoppedWith(node, command.service, command.to), ...outagesAfter(node, command, now)]
+    if (isInMaintenance(node.ordered, command.service)) return []
+    return [`${obstacle}, so ${command.service} moves there once that is resolved`]
   }
   if (command.kind === "ticket-move") {
     const { stranded } = servicesAtSite(node, command.ticket, command.to)
     const names = stranded.join(", ")
-    const waiting = names === "" ? "" : `; ${names} will wait there, because no node that may run it is up`
+    const waiting = names === "" ? [] : [`${names} will wait there, because no node that may run it is up`]
     const idle = notTakenOver(node, command.ticket, command.to)
       .filter(({ name, cause }) => !stranded.includes(name) && cause !== "no-fencing")
-      .map(({ name, reason }) => `; ${name} will not start there: ${reason}`)
-    return waiting + idle.join("")
+      .map(({ name, reason }) => `${name} will not start there: ${reason}`)
+    return [...waiting, ...idle]
   }
   if (command.kind === "node-standby") return outagesAfter(node, command, now)
   if (command.kind === "service-start") {
     const candidacy = candidacyOf(node, command.service, now)
-    if (candidacy === undefined || candidacy.record.assignment !== undefined) return ""
-    if (targetOf(node, candidacy) !== undefined) return ""
+    if (candidacy === undefined || candidacy.record.assignment !== undefined) return []
+    if (targetOf(node, candidacy) !== undefined) return []
     const excluded = obstaclesHere(node, candidacy)
     // A node that is still probing or stopping the service will be able to run it in a moment.
     const isBusy = ({ node: name, code }: (typeof excluded)[number]) =>
@@ -124,15 +128,15 @@ export function consequenceOf(node: ServiceState, command: OperatorCommand, now:
       )
     const obstacles = excluded.some(isBusy) ? "" : excludedText(excluded)
     return obstacles === ""
-      ? ""
-      : `; no node of this site is able to run ${command.service} now: ${obstacles}`
+      ? []
+      : [`no node of this site is able to run ${command.service} now: ${obstacles}`]
   }
-  return ""
+  return []
 }
 
 /** The dependents that stop before the service stops, or moves to that node (SPEC S38.2). */
-function stoppedWith({ config, ordered }: ServiceState, name: ServiceName, to?: NodeId): string {
-  if (isInMaintenance(ordered, name)) return ""
+function stoppedWith({ config, ordered }: ServiceState, name: ServiceName, to?: NodeId): readonly string[] {
+  if (isInMaintenance(ordered, name)) return []
   const dependents = dependentsOf(config.services, name)
   return ordered.services
     .filter(
@@ -140,13 +144,12 @@ function stoppedWith({ config, ordered }: ServiceState, name: ServiceName, to?: 
     )
     .map(({ service }) =>
       isInMaintenance(ordered, service)
-        ? `; ${name} keeps running while ${service}, which needs it, is in maintenance`
-        : `; ${service} stops first, because it needs ${name}`,
+        ? `${name} keeps running while ${service}, which needs it, is in maintenance`
+        : `${service} stops first, because it needs ${name}`,
     )
-    .join("")
 }
 
-function outagesAfter(node: ServiceState, command: OperatorCommand, now: Instant): string {
+function outagesAfter(node: ServiceState, command: OperatorCommand, now: Instant): readonly string[] {
   const stranded = node.view === undefined ? [] : [...strandedBy(hypothesisOf(node, node.view, now), command)]
-  return stranded.map(([name, reason]) => `; ${name} stops, because ${reasonClause(reason)}`).join("")
+  return stranded.map(([name, reason]) => `${name} stops, because ${reasonClause(reason)}`)
 }

@@ -35,6 +35,8 @@ export interface NotedCommand {
   readonly by: string
   readonly what: string
   readonly result: string
+  /** As in the result. */
+  readonly remarks?: readonly string[] | undefined
 }
 
 export const historyFile = "history.jsonl"
@@ -91,8 +93,9 @@ export class History {
   /** Returns the function that takes the result. The entry has the time `now`, so it precedes its effects. */
   beginCommand(by: string, what: string | undefined, now: WallTime): (result?: CommandResult) => void {
     return (result) => {
-      if (what !== undefined && result !== undefined)
-        this.noteCommand({ by, what, result: result.message }, now)
+      if (what === undefined || result === undefined) return
+      const remarks = result.kind === "done" ? result.remarks : undefined
+      this.noteCommand({ by, what, result: result.message, remarks }, now)
     }
   }
 
