@@ -62,12 +62,13 @@ export class StartWatch {
 /** Undefined unless the service is known to run, so that the last promise before a loss is kept. */
 function originOf(
   { name, state, owner, active_site }: NodeStatus["services"][number],
-  { ring, forecast = [] }: NodeStatus,
+  { ring, membership, forecast = [] }: NodeStatus,
   seenAt: number,
 ): Origin | undefined {
   if (state !== "running" || owner === undefined)
     return active_site === undefined ? undefined : { kind: "site", name: active_site, seenAt }
-  if (ring?.members.includes(owner) !== true) return undefined
+  // During recovery, the status still lists the members of the previous ring.
+  if (membership === "recovery" || ring?.members.includes(owner) !== true) return undefined
   const failure = forecast.find((each) => each.kind === "node" && each.name === owner)
   const promised = failure?.services.find(({ service }) => service === name)?.within_ms
   return { kind: "node", name: owner, promised, seenAt }

@@ -21,7 +21,7 @@ function statusOf(members: readonly string[], owner: string, heard_ms: number): 
   } as unknown as NodeStatus
 }
 
-function startAfter(reason: string, heardAgo: number, begins = 1_405) {
+function startAfter(reason: string, heardAgo: number, begins = 1_405, between?: NodeStatus) {
   const line = (at: number, event: string, fields = {}): LogLine => ({
     at: wallTime(at),
     level: "info",
@@ -38,6 +38,7 @@ function startAfter(reason: string, heardAgo: number, begins = 1_405) {
   const watch = new StartWatch()
   const config = { services: [] } as unknown as ClusterConfig
   watch.see({ status: statusOf(["a1", "a2"], "a1", 10), config, at: 900, all: [], fresh: [] })
+  if (between) watch.see({ status: between, config, at: 1_310, all: all.slice(0, 1), fresh: [] })
   return watch.see({ status: statusOf(["a2"], "a2", heardAgo), config, at: 1_500, all, fresh: all })[0]
 }
 
@@ -47,6 +48,11 @@ it("a failover between two statuses has all its steps, and the promise from befo
   expect(steps.map(({ step, at_ms }) => `${step} ${at_ms}`)).toEqual([
     ...["noticed 1300", "membership 1312", "vote 1358", "leases 1400", "assigned 1405", "running 1440"],
   ])
+})
+
+it("a status from the middle of the membership change does not hide the time of the loss", () => {
+  const between = { ...statusOf(["a1", "a2"], "a1", 310), membership: "recovery" } as const
+  expect(startAfter("successor-silent", 500, 1_405, between)).toEqual(startAfter("successor-silent", 500))
 })
 
 it("[S33] the wait for the leases is a step also if, by rounding, the start begins before its end", () => {
