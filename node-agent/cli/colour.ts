@@ -1,6 +1,6 @@
 /**
- * Colour on a terminal. A command builds plain text and names the parts to colour by patterns. The colours
- * are added last, so they do not change the width of columns, and no escape from a user's text gets through.
+ * Colour on a terminal. The code that writes a word gives it a tone. Until the text is printed, a random
+ * mark stands for the escape character, so that no escape from a user's text gets through.
  */
 import { printable } from "../../protocol/printable.ts"
 import { textOutput } from "../processes/output.ts"
@@ -8,12 +8,24 @@ import { textOutput } from "../processes/output.ts"
 /** Parameters of the terminal's "select graphic rendition". */
 const codes = { good: "32", warning: "33", bad: "1;31", strong: "1" } as const
 
-export type Highlight = readonly [pattern: RegExp, tone: keyof typeof codes]
+export type Tone = keyof typeof codes
 
-/** As `print`. On a terminal, a pattern colours its first match in each line. Earlier patterns win. */
-export function printColoured(text: string, highlights: readonly Highlight[]): void {
-  const shown = wantsColour(textOutput().isTTY, process.env) ? highlights : []
-  textOutput().write(`${coloured(text, shown)}\n`)
+/** Set while a coloured text is built. */
+let mark: string | undefined
+
+/** Returns the plain text, except within `coloured`. */
+export function paint(tone: Tone | undefined, text: string): string {
+  return mark === undefined || tone === undefined ? text : `${mark}${codes[tone]}m${text}${mark}0m`
+}
+
+/** The number of characters that a painted text shows. */
+export function widthOf(text: string): number {
+  return (mark === undefined ? text : text.replace(new RegExp(`${mark}[\\d;]+m`, "g"), "")).length
+}
+
+export function printColoured(build: () => string): void {
+  const text = wantsColour(textOutput().isTTY, process.env) ? coloured(build) : printable(build())
+  textOutput().write(`${text}\n`)
 }
 
 /** An empty `NO_COLOR` is the same as none (no-color.org). */
@@ -21,27 +33,11 @@ export function wantsColour(isTerminal: boolean | undefined, { NO_COLOR, TERM }:
   return isTerminal === true && !NO_COLOR && TERM !== "dumb"
 }
 
-export function coloured(text: string, highlights: readonly Highlight[]): string {
-  return printable(text)
-    .split("\n")
-    .map((line) => colouredLine(line, highlights))
-    .join("\n")
-}
-
-function colouredLine(line: string, highlights: readonly Highlight[]): string {
-  const spans: { readonly start: number; readonly end: number; readonly code: string }[] = []
-  for (const [pattern, tone] of highlights) {
-    const match = pattern.exec(line)
-    if (match === null || match[0] === "") continue
-    const [start, end] = [match.index, match.index + match[0].length]
-    if (spans.every((span) => span.end <= start || end <= span.start))
-      spans.push({ start, end, code: codes[tone] })
+export function coloured(build: () => string): string {
+  mark = crypto.randomUUID()
+  try {
+    return printable(build()).replaceAll(mark, "\x1b[")
+  } finally {
+    mark = undefined
   }
-  return spans
-    .toSorted((a, b) => b.start - a.start)
-    .reduce(
-      (text, { start, end, code }) =>
-        `${text.slice(0, start)}\x1b[${code}m${text.slice(start, end)}\x1b[0m${text.slice(end)}`,
-      line,
-    )
 }

@@ -1,4 +1,5 @@
 /** Text in aligned columns, for the output and the help of all commands. */
+import { widthOf } from "./colour.ts"
 
 type Row = readonly string[]
 
@@ -11,14 +12,23 @@ export function table(header: Row, rows: readonly Row[]): readonly string[] {
 export function aligned(rows: readonly Row[], widths = widthsOf(rows)): readonly string[] {
   return rows.map((cells) =>
     cells
-      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+      .map((cell, column) => padded(cell, widths[column] ?? 0))
       .join("  ")
       .trimEnd(),
   )
 }
 
+/** The label stands before the first line, and the others are indented as far. */
+export function labelled(label: string, lines: readonly string[]): readonly string[] {
+  return lines.map((line, index) => `${padded(index === 0 ? label : "", 15)}${line}`)
+}
+
+function padded(text: string, width: number): string {
+  return text + " ".repeat(Math.max(0, width - widthOf(text)))
+}
+
 function widthsOf(rows: readonly Row[]): readonly number[] {
-  return (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)))
+  return (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => widthOf(row[column] ?? ""))))
 }
 
 export type Definition = readonly [term: string, about: string]

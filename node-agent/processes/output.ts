@@ -88,22 +88,29 @@ export async function withTextOnStderr<T>(work: () => T | Promise<T>): Promise<T
   }
 }
 
-let heldLines: string[] | undefined
+/** A warning is printed with a label, and is also listed in the command's JSON document. */
+export type Line = string | { readonly warning: string }
 
-export function print(text: string): void {
-  if (heldLines !== undefined) heldLines.push(text)
+export function lineText(line: Line): string {
+  return typeof line === "string" ? line : `warning: ${line.warning}`
+}
+
+let heldLines: Line[] | undefined
+
+export function print(line: Line): void {
+  if (heldLines !== undefined) heldLines.push(line)
   else {
-    if (text.startsWith("warning: ")) warnings.push(text)
-    textOutput().write(`${printable(text)}\n`)
+    if (typeof line !== "string") warnings.push(lineText(line))
+    textOutput().write(`${printable(lineText(line))}\n`)
   }
 }
 
 /** Prints the lines of `work` when it ends, after the headlines for its result. It must ask no questions. */
 export async function withHeadlines<T>(
   work: () => Promise<T>,
-  headlines: (result: T) => readonly string[],
+  headlines: (result: T) => readonly Line[],
 ): Promise<T> {
-  const lines: string[] = []
+  const lines: Line[] = []
   heldLines = lines
   try {
     const result = await work()

@@ -9,15 +9,25 @@ import { duration, secondText } from "./words.ts"
 
 export const roundTrip = "each commit takes a round trip between the sites"
 
+/** Makes the words for a bad outcome stand out. */
+type Stress = (outcome: SiteLoss["outcome"], words: string) => string
+
 /** The lines after the label `site loss`. */
-export function siteLossLines({ services }: NodeStatus, { kind }: Verdict): readonly Problem[] {
+export function siteLossLines(
+  { services }: NodeStatus,
+  { kind }: Verdict,
+  stress?: Stress,
+): readonly Problem[] {
   if (kind === "no-rights" || kind === "hangs") return []
   return services.flatMap((service) => {
     const { name, site_loss: loss } = service
     if (loss === undefined) return []
-    const [outcome, ...cost] = siteLossWords(loss)
+    const cost = loss.commits_cross_sites ? [roundTrip] : []
     const fix = loss.synchronous ? remedyFor(service, loss) : undefined
-    return [{ text: `${name}: ${outcome}`, fix }, ...cost.map((text) => ({ text, fix: undefined }))]
+    return [
+      { text: `${name}: ${outcomeOf(loss, stress)}`, fix },
+      ...cost.map((text) => ({ text, fix: undefined })),
+    ]
   })
 }
 
@@ -30,12 +40,7 @@ export function siteLossProblems({ services }: NodeStatus): readonly Problem[] {
   })
 }
 
-/** The outcome, and what it costs now. */
-function siteLossWords(loss: SiteLoss): readonly string[] {
-  return [outcomeOf(loss), ...(loss.commits_cross_sites ? [roundTrip] : [])]
-}
-
-function outcomeOf(loss: SiteLoss): string {
+function outcomeOf(loss: SiteLoss, stress: Stress = (_, words) => words): string {
   if (loss.outcome === "survived") {
     const { site, next_nodes, next_site, takeover_ms, witness_awake } = loss
     const slow = witness_awake ? " (sooner once the witness's vote is idle again)" : ""
@@ -43,7 +48,7 @@ function outcomeOf(loss: SiteLoss): string {
   }
   const { outcome, reason, since_ms } = loss
   const since = since_ms === undefined ? "" : ` since ${secondText(since_ms)} UTC`
-  return `${outcome === "unknown" ? "unknown" : "not survived"}: ${reason}${since}`
+  return `${stress(outcome, outcome === "unknown" ? "unknown" : "not survived")}: ${reason}${since}`
 }
 
 export const limitAdvice: Readonly<Record<SiteLossLimit, string>> = {

@@ -2,11 +2,6 @@
 import { reasonText } from "../core/service/coordinator/reasons.ts"
 import type { NodeStatus } from "../core/status.ts"
 
-/** Lines with one label before the first; none if there are no lines. */
-export function labelled(label: string, lines: readonly string[]): readonly string[] {
-  return lines.map((line, index) => `${(index === 0 ? label : "").padEnd(15)}${line}`)
-}
-
 export function duration(time: number): string {
   return time < 1_000 ? `${Math.round(time)} ms` : `${(time / 1_000).toFixed(1)} s`
 }

@@ -5,7 +5,7 @@ export type ConfigPath = readonly (string | number)[]
 
 export interface ConfigError {
   readonly path: ConfigPath
-  /** States the value found and the value expected. */
+  /** States the value found and the value expected. A rule's number comes last, as in `[C16]`. */
   readonly message: string
 }
 

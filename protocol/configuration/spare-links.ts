@@ -150,7 +150,7 @@ export function leaseTooShort(
   const { pass, misses, retransmit, lateness } = timings
   const figures = `${figure(lease)} >= 3 * ${pass} + ${misses} * ${retransmit} + ${lateness} = ${leaseMin}`
   const faster = spare.kind === "serial" ? ", or a faster serial line" : ""
-  return `[T18] lease_ms >= 3 * pass + misses * retransmit + lateness_ms over ${formatSpareLink(spare)} alone: ${figures} is false; set lease_ms = ${leaseMin}${faster}`
+  return `lease_ms >= 3 * pass + misses * retransmit + lateness_ms over ${formatSpareLink(spare)} alone: ${figures} is false; set lease_ms = ${leaseMin}${faster} [T18]`
 }
 
 /**

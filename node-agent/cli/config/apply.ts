@@ -152,9 +152,9 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   for (const line of transferLines(steps, status, destroyed)) print(line)
   for (const { name, replicas } of change.isByHand ? active.services : [])
     if (replicas === true && !read.value.services.some((each) => each.name === name))
-      print(
-        `warning: all instances of ${name} stay replicas. To keep using a database: quorumbeat service remove ${name}`,
-      )
+      print({
+        warning: `all instances of ${name} stay replicas. To keep using a database: quorumbeat service remove ${name}`,
+      })
   for (const line of isPossible ? changeRiskLines(active, next) : []) print(line)
   for (const site of destroyed) print(planWithout(site, active))
   for (const line of [...findingLines(findings), ...outlook.changes, ...shorterTimingsLines(active, next)])
@@ -257,9 +257,9 @@ async function checkFast(next: ClusterConfig, runtimeDirectory: string): Promise
   for (const { name, links } of status.peers)
     for (const { link, address, rtt_ms: trip = 0 } of links)
       if (trip >= linkThresholdsOf(next).rtt && !isSpareText(address))
-        print(
-          `warning: link ${link} to ${name} is too slow for the profile fast: its round trip is ${trip} ms`,
-        )
+        print({
+          warning: `link ${link} to ${name} is too slow for the profile fast: its round trip is ${trip} ms`,
+        })
   const missing = await unfitForFast(runtimeDirectory)
   if (missing.length > 0)
     throw failure(

@@ -23,7 +23,7 @@ export async function nameSitesBehind(
           sites.includes(name) && known < version,
       )
       if (behind.every(({ state }) => state === "silent") || performance.now() > deadline) {
-        for (const site of behind) print(warningFor(site, version))
+        for (const site of behind) print({ warning: warningFor(site, version) })
         return
       }
       await sleep(100)
@@ -36,8 +36,8 @@ function warningFor(
   version: number,
 ): string {
   return state === "silent"
-    ? `warning: site ${name} is silent, and is not known to have version ${version}; it gets the change when it returns`
-    : `warning: version ${version} is not active at site ${name}, which still has version ${configuration_version}: see quorumbeat status`
+    ? `site ${name} is silent, and is not known to have version ${version}; it gets the change when it returns`
+    : `version ${version} is not active at site ${name}, which still has version ${configuration_version}: see quorumbeat status`
 }
 
 /** None if the agent has exited, because the change removed its node. */

@@ -30,8 +30,8 @@ export async function refuseUsedAddresses(
   await refuseNodeAddresses(active, next, runtimeDirectory)
   const { node } = (await fetchStatus(runtimeDirectory)).status
   const { duplicates, unchecked } = await probeNewAddresses(active, next, node.name)
-  for (const text of duplicates) print(`warning: ${text}, so its service cannot start until it is free`)
-  for (const text of unchecked) print(`warning: ${text}`)
+  for (const text of duplicates) print({ warning: `${text}, so its service cannot start until it is free` })
+  for (const text of unchecked) print({ warning: text })
   return duplicates
 }
 
@@ -103,7 +103,9 @@ function refuseConflicts(answers: readonly (readonly [node: string, Conflicts])[
     if (answer.kind === "ok")
       refusals.push(...answer.value.map((use) => `node ${node}: the virtual IP ${use}`))
     else
-      print(`warning: could not check whether ${node} has a virtual IP as its own address: ${answer.error}`)
+      print({
+        warning: `could not check whether ${node} has a virtual IP as its own address: ${answer.error}`,
+      })
   }
   if (refusals.length === 0) return
   const advice = "a virtual IP must be unused: choose another one, or first remove the address there [C22]"

@@ -17,6 +17,7 @@ import { secretFields } from "../../../protocol/configuration/registration.ts"
 import { appliesTo, serviceOn } from "../../../protocol/configuration/scope.ts"
 import type { Storage } from "../../../protocol/configuration/storage.ts"
 import { checksOf } from "../../core/step/check.ts"
+import type { Line } from "../../processes/output.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
 import { collidingInstances } from "../../resources/ocf/instances.ts"
 import { looksSecret } from "../import/pacemaker/values.ts"
@@ -209,7 +210,7 @@ function saltWarnings(config: ClusterConfig): readonly string[] {
   ]
 }
 
-export function newWarnings(from: ClusterConfig, to: ClusterConfig): readonly string[] {
+export function newWarnings(from: ClusterConfig, to: ClusterConfig): readonly Line[] {
   const known = warningsOf(from)
-  return warningsOf(to).flatMap((warning) => (known.includes(warning) ? [] : `warning: ${warning}`))
+  return warningsOf(to).flatMap((warning) => (known.includes(warning) ? [] : { warning }))
 }

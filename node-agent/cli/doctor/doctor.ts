@@ -6,7 +6,7 @@ import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { CommandFailure, exitStatus, printJson, usageFailure } from "../../processes/output.ts"
 import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
-import { type Highlight, printColoured } from "../colour.ts"
+import { paint, printColoured } from "../colour.ts"
 import { command, unknownWord } from "../command-line/parse.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
 import { corosyncFile } from "../qnetd/corosync-file.ts"
@@ -99,21 +99,14 @@ interface Output {
   readonly listsPassed: boolean
 }
 
-const highlights: readonly Highlight[] = [
-  [/^FAIL/, "bad"],
-  [/^(WARN|UNKNOWN)/, "warning"],
-  [/^pass|^\d+ passed(?=, 0 with a warning, 0 failed, 0 unknown)/, "good"],
-  [/(?<=^ +)-> .*/, "strong"],
-]
-
-function show({ isJson }: Output, data: unknown, lines: readonly string[]): void {
+function show({ isJson }: Output, data: unknown, lines: () => readonly string[]): void {
   if (isJson) printJson(data, 2)
-  else printColoured(lines.join("\n"), highlights)
+  else printColoured(() => lines().join("\n"))
 }
 
 function printRows(rows: readonly Row[], only: readonly string[], output: Output): number {
   const skipped = only.filter((id) => !rows.some((row) => row.id === id))
-  show(output, rows, [...skipped.map((id) => `${id} does not apply here`), ...linesOf(rows, output)])
+  show(output, rows, () => [...skipped.map((id) => `${id} does not apply here`), ...linesOf(rows, output)])
   return rows.some(({ verdict }) => verdict === "fail") ? exitStatus.failed : exitStatus.done
 }
 
@@ -135,10 +128,10 @@ async function witnessRoute(url: string): Promise<readonly string[] | undefined>
 function printAll(all: readonly NodeFindings[], output: Output): number {
   const differences = differencesBetween(all)
   const isComplete = all.every(({ rows }) => typeof rows !== "string")
-  show(output, { nodes: all, differences }, [
+  show(output, { nodes: all, differences }, () => [
     ...all.flatMap(({ node, rows }) => [
       `${node}:`,
-      ...(typeof rows === "string" ? [`FAIL  ${rows}`] : linesOf(rows, output)),
+      ...(typeof rows === "string" ? [`${paint("bad", "FAIL")}  ${rows}`] : linesOf(rows, output)),
       "",
     ]),
     differences.length === 0
@@ -180,6 +173,7 @@ export async function rowsOf(chosen: readonly Check[], machine: Machine): Promis
   return rows
 }
 
+const tones = { fail: "bad", warn: "warning", pass: "good" } as const
 const worstFirst = ["fail", "warn", "unknown", "pass"]
 
 export function linesOf(
@@ -190,14 +184,21 @@ export function linesOf(
     .filter(({ verdict }) => listsPassed || verdict !== "pass")
     .toSorted((a, b) => worstFirst.indexOf(resultOf(a)) - worstFirst.indexOf(resultOf(b)))
   const count = (wanted: string): number => rows.filter((row) => resultOf(row) === wanted).length
+  const passed = paint(count("pass") === rows.length ? "good" : undefined, `${count("pass")} passed`)
   return [
     ...aligned(
       shown.flatMap((row) => [
-        [row.verdict === "pass" ? "pass" : resultOf(row).toUpperCase(), row.id, row.found],
-        ...(row.fix === undefined ? [] : [row.why, `-> ${row.fix}`].map((advice) => ["", "", advice])),
+        [
+          paint(tones[row.verdict], row.verdict === "pass" ? "pass" : resultOf(row).toUpperCase()),
+          row.id,
+          row.found,
+        ],
+        ...(row.fix === undefined
+          ? []
+          : [row.why, paint("strong", `-> ${row.fix}`)].map((advice) => ["", "", advice])),
       ]),
     ),
     ...(shown.length === 0 ? [] : [""]),
-    `${count("pass")} passed, ${count("warn")} with a warning, ${count("fail")} failed, ${count("unknown")} unknown`,
+    `${passed}, ${count("warn")} with a warning, ${count("fail")} failed, ${count("unknown")} unknown`,
   ]
 }

@@ -82,7 +82,7 @@ Repeating it changes nothing.`,
         )
       const trial = { next, text, services, file, runtimeDirectory }
       const { failures, stranded } = await (isApplied ? awaitResults(trial) : runTrial(trial))
-      for (const line of failures) print(`warning: ${line}`)
+      for (const line of failures) print({ warning: line })
       if (stranded.length > 0)
         throw failure(
           `no service was added, because no node passes the required checks of ${stranded.join(", ")}. Fix that, or add --yes --force`,

@@ -57,7 +57,7 @@ export async function extendTicket(
   const copy = join(directory, "cluster.toml.before")
   const confirm = async (): Promise<void> => {
     for (const line of extended.changes) print(line)
-    for (const line of extended.warnings) print(`warning: ${line}`)
+    for (const line of extended.warnings) print({ warning: line })
     if (names.length === 0) return
     if (!yes)
       await confirmed(

@@ -5,7 +5,7 @@ import { ok } from "../../../protocol/result.ts"
 import { checkMachine } from "../../host/control/preflight/check.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import type { JoinPlan } from "../../host/joining/server.ts"
-import { print, succeeded } from "../../processes/output.ts"
+import { type Line, print, succeeded } from "../../processes/output.ts"
 import { failoverChanges } from "../config/preview/next-failure.ts"
 import { findingLines } from "../config/preview/preflight.ts"
 import { confirmed, hasTerminal } from "../operator/action.ts"
@@ -15,8 +15,8 @@ import { obstaclesHere } from "./suggestions.ts"
 
 export interface Fitness {
   /** These lines come before all other output. */
-  readonly losses: readonly string[]
-  readonly lines: readonly string[]
+  readonly losses: readonly Line[]
+  readonly lines: readonly Line[]
   /** Units of the cluster's services that systemd starts at boot. */
   readonly enabled: readonly EnabledUnit[]
   /** The machine cannot do a part of its work, or a service loses its automatic failover. */

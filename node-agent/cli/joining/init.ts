@@ -112,7 +112,7 @@ then does not vote until any vote that it may have cast has expired.`,
     }
     // Only warnings, because the file may belong to a running cluster whose node is being set up again.
     for (const warning of [...hazardWarnings(config, kinds), ...(await addressWarnings(config, self))])
-      print(`warning: ${warning}`)
+      print({ warning })
     await prepareState(values["state-dir"], config, self)
     if (!hasRingKey) return exitStatus.failed
     const status = ready(config, self)

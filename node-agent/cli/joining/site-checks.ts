@@ -10,7 +10,7 @@ import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { nameShape, nameText } from "../../../protocol/configuration/values.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { bracketed } from "../../host/joining/new-node.ts"
-import { usageFailure } from "../../processes/output.ts"
+import { type Line, usageFailure } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { wanText } from "../config/text/site-text.ts"
 import { docsDirectory } from "../paths.ts"
@@ -81,14 +81,14 @@ export function refusalOfNewSite({
 }
 
 /** What adding the site does, for the operator to read before the machine joins. */
-export function planLines(config: ClusterConfig, site: string): readonly string[] {
+export function planLines(config: ClusterConfig, site: string): readonly Line[] {
   const { witness, sites, clones = [] } = config
   const names = sites.map(({ name }) => name).join(", ")
   return [
     `${site} is a new site, beside ${names}. No service stops, and none moves there yet`,
     ...clones.map(({ name }) => `clone ${name} will also run at ${site}, unless it has \`nodes\``),
     ...(witness === undefined && sites.length === 1
-      ? [`warning: ${needsWitness}, so ${site} cannot take over any service until then`]
+      ? [{ warning: `${needsWitness}, so ${site} cannot take over any service until then` }]
       : []),
   ]
 }
@@ -100,16 +100,17 @@ export const needsWitness =
 export function nextSteps(config: ClusterConfig, site: string): readonly string[] {
   const { tickets, services } = config
   if (tickets.some(({ sites }) => sites.some((each) => each === site))) return []
+  const addressed = services.filter((service) => virtualIpsOf(service, kinds).length > 0)
   const commands = tickets.map(({ name }) => {
-    const addresses = services
-      .filter((service) => service.ticket === name && virtualIpsOf(service, kinds).length > 0)
+    const addresses = addressed
+      .filter((service) => service.ticket === name)
       .map((service) => ` --address ${service.name}=ADDRESS/PREFIX`)
     return `  quorumbeat ticket extend ${name} ${site}${addresses.join("")}`
   })
   return [
     `\nsite ${site} cannot take over any service yet. Once its agents are running, run this where the services run:\n`,
     ...commands,
-    ...(commands.some((line) => line.includes("--address"))
+    ...(addressed.length > 0
       ? [`\nA virtual IP works only in its subnet, so choose an unused ADDRESS at ${site}.`]
       : []),
     `Then make clients follow, by DNS or a load balancer: see ${docsDirectory}/two-sites.md`,

@@ -6,7 +6,14 @@ import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { type CommandFailure, exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
+import {
+  type CommandFailure,
+  exitStatus,
+  failure,
+  lineText,
+  print,
+  usageFailure,
+} from "../../processes/output.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { resolveAlias } from "../../resources/systemd/systemctl.ts"
 import { agentOption } from "../agent-client.ts"
@@ -312,7 +319,7 @@ async function creationRisk(
   if (asked.create || (!asked.yes && hasTerminal()))
     return [`note: ${fact}`, "the cluster creates a new, EMPTY database unless a node has one"]
   const advice = "Correct the directory, or add --create for a new, empty database."
-  const lines = [`${name} was not added, because ${fact}`, ...findingLines(findings), advice]
+  const lines = [`${name} was not added, because ${fact}`, ...findingLines(findings).map(lineText), advice]
   throw failure(lines.join("\n"))
 }
 

@@ -43,7 +43,7 @@ export async function mayDisable(enabled: readonly EnabledUnit[], yes: boolean):
   const fact = `systemd starts ${listed(enabled)} at boot, without asking the cluster`
   if (!hasTerminal()) throw usageFailure(`${fact}; add --yes to disable that`)
   const isAgreed = /^(y|yes|)$/i.test(await onTerminal((ask) => ask(`${fact}. Disable that? [Y/n] `)))
-  if (!isAgreed) print("warning: after a reboot in maintenance mode, two nodes run the unit")
+  if (!isAgreed) print({ warning: "after a reboot in maintenance mode, two nodes run the unit" })
   return isAgreed
 }
 
@@ -79,9 +79,9 @@ export async function disableHere(enabled: readonly EnabledUnit[]): Promise<void
     await waitingFor(`systemd to disable ${each.unit}`, () => disableUnit(each.unit)).then(
       () => print(`disabled at boot: ${listed([each])}`),
       (cause) =>
-        print(
-          `warning: ${each.unit} is still enabled (${reasonOf(cause)}): run systemctl disable ${each.unit}`,
-        ),
+        print({
+          warning: `${each.unit} is still enabled (${reasonOf(cause)}): run systemctl disable ${each.unit}`,
+        }),
     )
 }
 

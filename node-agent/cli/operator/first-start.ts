@@ -36,9 +36,9 @@ export async function awaitStart(name: string, runtimeDirectory: string): Promis
     }
     const failed = (service?.failures ?? []).map(({ node }) => node).filter((node) => node !== service?.owner)
     if (failed.length > 0)
-      print(
-        `warning: ${name} failed on ${failed.join(", ")}, so the next failure may NOT be survived; see quorumbeat explain ${name}`,
-      )
+      print({
+        warning: `${name} failed on ${failed.join(", ")}, so the next failure may NOT be survived; see quorumbeat explain ${name}`,
+      })
     return exitStatus.done
   }
 }

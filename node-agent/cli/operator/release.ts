@@ -47,7 +47,7 @@ export async function removeWithReplicas(
     for (const line of stateLines(await settled(look), undefined)) print(line)
     if (answer?.kind === "error" || isEmpty) {
       const reason = answer?.kind === "error" ? answer.error : `${last} has no data`
-      print(`warning: the last primary was not made writable: ${reason}. ${byHand}`)
+      print({ warning: `the last primary was not made writable: ${reason}. ${byHand}` })
     }
     return status
   }

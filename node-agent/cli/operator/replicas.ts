@@ -76,7 +76,7 @@ export async function restartInstances(instances: Instances, only: string | unde
   }
   for (const { node } of chosen) {
     const pending = noteOf(replicaOn(after, node), pendingRestart)
-    if (pending !== undefined) print(`warning: ${node}: ${pending}`)
+    if (pending !== undefined) print({ warning: `${node}: ${pending}` })
   }
   return exitStatus.done
 }

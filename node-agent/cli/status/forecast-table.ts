@@ -1,9 +1,11 @@
 /** The table of all single failures. */
+
 import type { ServiceForecast } from "../../../protocol/verdict.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { lossOf } from "../../verdict/threats.ts"
 import { duration } from "../../verdict/words.ts"
 import { aligned } from "../table.ts"
+import { paintState } from "./tones.ts"
 
 /** Every failure, for `status --all`. Services with the same forecast share a row. */
 export function forecastTable({ forecast = [] }: NodeStatus): readonly string[] {
@@ -35,7 +37,7 @@ function cellsOf({
   const where = [...nodes, ...sites.map((site) => `site ${site}`)].join(" or ")
   const word = outcome === "not-survived" ? (by_design ? "not covered" : "NOT SURVIVED") : outcome
   return [
-    word,
+    by_design ? word : paintState(outcome, word),
     within_ms === undefined ? "-" : within_ms === 0 ? "no pause" : duration(within_ms),
     where || "-",
     reason ?? "",

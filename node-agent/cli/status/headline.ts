@@ -2,10 +2,13 @@
 
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { joinedProblems } from "../../verdict/findings.ts"
+import { doubtBetweenSites } from "../../verdict/links.ts"
 import { siteLossLines } from "../../verdict/site-loss.ts"
 import { judge, type Problem, type Verdict } from "../../verdict/verdict.ts"
-import { elsewhereLines } from "../../verdict/whereabouts.ts"
-import { labelled } from "../../verdict/words.ts"
+import { elsewhereLines, standbyLines, standbysIn } from "../../verdict/whereabouts.ts"
+import { paint } from "../colour.ts"
+import { labelled } from "../table.ts"
+import { paintState } from "./tones.ts"
 
 export function headline(answer: StatusAnswer, detail: "summary" | "all" = "summary"): readonly string[] {
   const { cluster, node, sites } = answer.status
@@ -16,21 +19,29 @@ export function headline(answer: StatusAnswer, detail: "summary" | "all" = "summ
   const place =
     detail === "all" ? ` (${node.id})${site}, incarnation ${node.incarnation}` : sites.length > 1 ? site : ""
   const faults = detail === "all" ? verdict.faults : joinedProblems(verdict.faults)
+  // A failure that the configuration does not cover is no alarm.
+  const isByDesign = verdict.limits.length > 0 && verdict.threats.length + verdict.site_loss.length === 0
+  const outcome = isByDesign ? next.text : paintState(next.outcome, next.text)
+  const standbys =
+    verdict.standby_site.length === 0 ? [] : standbysIn(answer.status, doubtBetweenSites(answer))
   return [
     `${cluster}  node ${node.name}${place}${standby}`,
-    verdict.state === "service-down" ? "degraded: a service is down" : verdict.state,
+    paintState(
+      verdict.state,
+      verdict.state === "service-down" ? "degraded: a service is down" : verdict.state,
+    ),
     "",
     ...labelled("services", servicesLines(answer.status, verdict)),
-    ...labelled("faults", faults.flatMap(withFix)),
-    ...labelled("standby site", verdict.standby_site),
-    ...labelled("next failure", [next.text, ...verdict.threats.flatMap(withFix), ...next.details]),
-    ...labelled("site loss", siteLossLines(answer.status, verdict).flatMap(withFix)),
+    ...labelled(paint("warning", "faults"), faults.flatMap(withFix)),
+    ...labelled("standby site", standbyLines(standbys, paint("bad", "NOT READY"))),
+    ...labelled("next failure", [outcome, ...verdict.threats.flatMap(withFix), ...next.details]),
+    ...labelled("site loss", siteLossLines(answer.status, verdict, paintState).flatMap(withFix)),
     "",
   ]
 }
 
 export function withFix({ text, fix }: Problem): readonly string[] {
-  return fix === undefined ? [text] : [text, `-> ${fix}`]
+  return fix === undefined ? [text] : [text, paint("strong", `-> ${fix}`)]
 }
 
 function servicesLines(status: StatusAnswer["status"], { kind, not_running }: Verdict): readonly string[] {

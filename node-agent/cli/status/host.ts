@@ -1,6 +1,6 @@
-/** The kernel facilities that the agent uses, for `quorumbeat status --all`. */
 import { gateFaultText } from "../../core/step/obstacle.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import { paint } from "../colour.ts"
 
 export function hostLines({ status, host, age_ms }: StatusAnswer): readonly string[] {
   const { foreign_datagrams: foreign, oversized_datagrams: oversized, shed_datagrams: shed } = host
@@ -45,7 +45,7 @@ function socketLine({
   )
   if (open && missing > 0) words.push(`${missing} peers without their own socket`)
   const name = typeof link === "number" ? link + 1 : link
-  return `${`socket ${name}`.padEnd(15)}${[open ? address : `${address} NOT OPEN`, ...words].join("; ")}`
+  return `${`socket ${name}`.padEnd(15)}${[open ? address : `${address} ${paint("bad", "NOT OPEN")}`, ...words].join("; ")}`
 }
 
 function spareLine({
@@ -53,7 +53,7 @@ function spareLine({
   address,
   reason,
 }: NonNullable<StatusAnswer["host"]["spare_links"]>[number]): string {
-  return `${`link ${link + 1}`.padEnd(15)}${address}${reason === "" ? "" : ` NOT OPEN: ${reason}`}`
+  return `${`link ${link + 1}`.padEnd(15)}${address}${reason === "" ? "" : ` ${paint("bad", "NOT OPEN")}: ${reason}`}`
 }
 
 function gateLines(gate: StatusAnswer["host"]["gate"]): readonly string[] {
@@ -65,7 +65,7 @@ function gateLines(gate: StatusAnswer["host"]["gate"]): readonly string[] {
       return [`${lead}ready${gate.owned ? "" : ", other processes can change its tables"}`]
     case "missing":
       return [
-        `${lead}MISSING (${gateFaultText(gate)}): services with ${gate.blocks ? "a virtual IP or a gated port" : 'proof "gate"'} cannot run here`,
+        `${lead}${paint("bad", "MISSING")} (${gateFaultText(gate)}): services with ${gate.blocks ? "a virtual IP or a gated port" : 'proof "gate"'} cannot run here`,
       ]
   }
 }
@@ -73,7 +73,7 @@ function gateLines(gate: StatusAnswer["host"]["gate"]): readonly string[] {
 function watchdogLine(watchdog: NonNullable<StatusAnswer["host"]["watchdog"]>): string {
   const { device, state, kind, identity, timeout_s, nowayout, caused_last_boot, reason } = watchdog
   const words = [
-    `${device} ${state === "failed" ? "FAILED" : state}`,
+    `${device} ${state === "failed" ? paint("bad", "FAILED") : state}`,
     ...(identity === "" ? [] : [`${identity} (${kind})`]),
     ...(timeout_s === undefined ? [] : [`timeout ${timeout_s} s`]),
     ...(nowayout ? ["nowayout: stopping the agent resets the machine"] : []),

@@ -1,7 +1,9 @@
 /** The lines of `quorumbeat status --all` that say when a service last ran on its successor. */
+
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import type { SuccessorRun } from "../../host/control/history/last-runs.ts"
-import { labelled, secondText } from "../../verdict/words.ts"
+import { secondText } from "../../verdict/words.ts"
+import { labelled } from "../table.ts"
 
 /** The least tested service comes first. */
 export function lastRunLines({ successor_runs = [] }: StatusAnswer): readonly string[] {

@@ -1,8 +1,11 @@
 /** Nodes, links, tickets and the witness in the default status. Only what stands out is named in detail. */
+
 import type { NodeHealth, NodeStatus } from "../../core/status.ts"
 import type { Problem } from "../../verdict/verdict.ts"
 import { lostTickets } from "../../verdict/whereabouts.ts"
 import { compareNames, listOf } from "../../verdict/words.ts"
+import { paint } from "../colour.ts"
+import { paintState } from "./tones.ts"
 
 /** More healthy nodes than this are counted instead of named. */
 const namesMax = 8
@@ -28,7 +31,7 @@ function membersOf({ node, membership, peers }: NodeStatus): readonly Member[] {
       health: peer,
       marks: [
         ...marksOf(peer.standby, peer.state === "alive" ? peer : undefined),
-        ...(peer.configuration_agrees === false ? ["configuration DIFFERS"] : []),
+        ...(peer.configuration_agrees === false ? [`configuration ${paint("bad", "DIFFERS")}`] : []),
       ],
     })),
   ].toSorted((a, b) => compareNames(a.name, b.name))
@@ -49,7 +52,7 @@ export function nodeLines(status: NodeStatus): readonly string[] {
         .toSorted(([a], [b]) => Number(b === "alive") - Number(a === "alive"))
         .map(
           ([state, same]) =>
-            `${state}: ${listOf(namesOf(same), state === "alive" || isSilent ? namesMax : same.length)}`,
+            `${paintState(state)}: ${listOf(namesOf(same), state === "alive" || isSilent ? namesMax : same.length)}`,
         ),
       ...marks.map(
         (mark) => `${mark}: ${namesOf(members.filter((each) => each.marks.includes(mark))).join(", ")}`,
@@ -96,7 +99,7 @@ export function witnessLines(status: NodeStatus): readonly string[] {
     return names.length === 0 ? [] : [`${words} ${listOf(names, namesMax)}`]
   }
   const parts = [
-    witness.state,
+    paintState(witness.state),
     ...(witness.reason === undefined || witness.reason === witness.state ? [] : [witness.reason]),
     ...(rights.voice.held && rights.voice.by === "witness" ? ["quorum depends on its vote"] : []),
     ...nodesWith("failing", "not reached by"),

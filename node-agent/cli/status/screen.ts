@@ -7,14 +7,16 @@ import type { ServiceOutlook } from "../../core/outlook.ts"
 import type { NodeHealth, NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { dataWords, undetectedWords } from "../../verdict/services/copies.ts"
-import { deferredWords, duration, labelled, shownReason } from "../../verdict/words.ts"
-import { table } from "../table.ts"
+import { deferredWords, duration, shownReason } from "../../verdict/words.ts"
+import { paint } from "../colour.ts"
+import { labelled, table } from "../table.ts"
 import { eventLines, warningsIn } from "./events.ts"
 import { forecastTable } from "./forecast-table.ts"
 import { headline, withFix } from "./headline.ts"
 import { hostLines } from "./host.ts"
 import { lastRunLines } from "./last-run.ts"
 import { resourcesOf } from "./resources.ts"
+import { paintState } from "./tones.ts"
 
 /** `config` is undefined if the agent did not send it. `now` is the wall-clock time in ms. */
 export function formatDetails(answer: StatusAnswer, config: ClusterConfig | undefined, now: number): string {
@@ -32,7 +34,7 @@ export function formatDetails(answer: StatusAnswer, config: ClusterConfig | unde
     ...lastRunLines(answer),
     ...clusterLines(answer),
     ...rightsLines(status),
-    ...labelled("warnings", warningsIn(status, now).flatMap(withFix)),
+    ...labelled(paint("warning", "warnings"), warningsIn(status, now).flatMap(withFix)),
     "",
     ...hostLines(answer),
     ...eventLines(status),
@@ -51,9 +53,9 @@ function clusterLines({ status, witness_location }: StatusAnswer): readonly stri
   const { ring } = status
   const members = ring === undefined ? "" : `  ring ${ring.id}: ${ring.members.join(" ")}`
   return [
-    `configuration  version ${version}, ${checksum.slice(0, 8)}, ${profile}, ${agreed ? "agreed" : "NOT AGREED"}`,
+    `configuration  version ${version}, ${checksum.slice(0, 8)}, ${profile}, ${agreed ? "agreed" : paint("bad", "NOT AGREED")}`,
     `membership     ${status.membership}${members}`,
-    `witness        ${status.witness.state}${witnessDetail(status, witness_location)}`,
+    `witness        ${paintState(status.witness.state)}${witnessDetail(status, witness_location)}`,
   ]
 }
 
@@ -92,10 +94,10 @@ function nodesTable({ node, membership, peers }: NodeStatus): readonly string[] 
   const rows = peers.map((peer) => [
     peer.name,
     peer.site,
-    peer.standby ? `${peer.state}, standby` : peer.state,
+    `${paintState(peer.state)}${peer.standby ? ", standby" : ""}`,
     ago(peer.heard_ms),
     ...healthCells(peer),
-    peer.configuration_agrees === false ? "DIFFERS" : "",
+    peer.configuration_agrees === false ? paint("bad", "DIFFERS") : "",
   ])
   return table(
     ["NODE", "SITE", "STATE", "HEARD", "CPU", "MEMORY", "CLOCK", "LATENESS", "UPLINK", ""],
@@ -112,7 +114,7 @@ function healthCells(health: NodeHealth | undefined): readonly string[] {
     percent(health?.memory_pressure_percent),
     clock(health?.clock_deviation_us, health?.clock_source),
     health?.lateness_ms === undefined ? "-" : `${health.lateness_ms} ms`,
-    health?.uplink ?? "-",
+    paintState(health?.uplink ?? "-"),
   ]
 }
 
@@ -122,7 +124,7 @@ function linksTable({ peers }: NodeStatus): readonly string[] {
     peer.links.map((link) => [
       peer.name,
       linkName(link),
-      link.state,
+      paintState(link.state),
       ago(link.in.heard_ms),
       link.rtt_ms === undefined ? "-" : `${link.rtt_ms} ms`,
       `${link.in.jitter_ms} / ${link.out?.jitter_ms ?? "-"} ms`,
@@ -143,7 +145,7 @@ function sitesTable({ sites }: NodeStatus): readonly string[] {
   if (sites.length <= 1) return []
   return table(
     ["SITE", "STATE", "HEARD"],
-    sites.map((site) => [site.name, site.state, ago(site.heard_ms)]),
+    sites.map((site) => [site.name, paintState(site.state), ago(site.heard_ms)]),
   )
 }
 
@@ -154,7 +156,7 @@ function servicesTable(answer: StatusAnswer): readonly string[] {
     service.name,
     service.ticket,
     service.mode,
-    service.state,
+    paintState(service.state),
     service.owner ?? "-",
     service.epoch ?? "-",
     successorOf(outlook.find((each) => each.service === service.name)),
@@ -175,7 +177,12 @@ function servicesTable(answer: StatusAnswer): readonly string[] {
 export function replicasTable({ services }: NodeStatus): readonly string[] {
   const rows = services.flatMap(({ name, replicas = [], rollback_undetected: undetected }) =>
     replicas.map(({ behind, timeline, diverged, notes = [], ...replica }) => [
-      ...[name, replica.node, replica.role, dataWords(replica)],
+      ...[
+        name,
+        replica.node,
+        paintState(replica.role),
+        paint(replica.in_sync && !replica.flaw ? "good" : "warning", dataWords(replica)),
+      ],
       behind === undefined ? "-" : behind === 0 ? "0" : `${behind / 2 ** 20} MiB`,
       timeline === undefined ? "-" : String(timeline),
       [
@@ -192,7 +199,7 @@ export function replicasTable({ services }: NodeStatus): readonly string[] {
 
 function clonesTable({ clones = [] }: NodeStatus): readonly string[] {
   const rows = clones.flatMap(({ name, instances }) =>
-    instances.map(({ node, state, reason }) => [name, node, state, reason]),
+    instances.map(({ node, state, reason }) => [name, node, paintState(state), reason]),
   )
   return rows.length === 0 ? [] : table(["CLONE", "NODE", "STATE", ""], rows)
 }
@@ -207,7 +214,7 @@ type ServiceSafety = NodeStatus["services"][number]["safety"]
 function proofWord(safety: ServiceSafety): string {
   if (safety === undefined) return "-"
   const words = safety.grade.replace("-", " ")
-  return safety.grade === "operator-only" ? words.toUpperCase() : words
+  return safety.grade === "operator-only" ? paint("bad", words.toUpperCase()) : words
 }
 
 /** The longest time until another node, then until another site, has taken over. */

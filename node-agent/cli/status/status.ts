@@ -11,7 +11,7 @@ import { printColoured } from "../colour.ts"
 import { command } from "../command-line/parse.ts"
 import { askService, serviceOption, serviceSocketHere, showVerdict } from "../qnetd/status.ts"
 import { formatDetails } from "./screen.ts"
-import { formatSummary, highlights } from "./summary.ts"
+import { formatSummary } from "./summary.ts"
 
 const watchInterval = 1_000
 const clearScreen = "\x1b[H\x1b[2J"
@@ -50,7 +50,7 @@ export const status = command("status", {
         const verdict = judge(answer)
         const format = values.all ? formatDetails : formatSummary
         if (isJson) printJson({ ...answer, verdict })
-        else printColoured(format(withOneLineTexts(answer), config, wallNow()), highlights)
+        else printColoured(() => format(withOneLineTexts(answer), config, wallNow()))
         return verdictStatus[verdict.kind]
       }
     }

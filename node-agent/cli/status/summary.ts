@@ -7,14 +7,15 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { NodeStatus, ServiceEntry } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { explainsOutage, judge, type Verdict } from "../../verdict/verdict.ts"
-import { deferredWords, labelled, listOf, shownReason } from "../../verdict/words.ts"
-import type { Highlight } from "../colour.ts"
-import { table } from "../table.ts"
+import { deferredWords, listOf, shownReason } from "../../verdict/words.ts"
+import { paint } from "../colour.ts"
+import { labelled, table } from "../table.ts"
 import { warningsIn } from "./events.ts"
 import { headline, withFix } from "./headline.ts"
 import { linkDoubts, nodeLines, ticketLines, witnessLines } from "./members.ts"
 import { firstAddresses, resourcesOf } from "./resources.ts"
 import { failureWords, replicasTable } from "./screen.ts"
+import { paintState } from "./tones.ts"
 
 /** `config` is undefined if the agent did not send it. `now` is the wall-clock time in ms. */
 export function formatSummary(answer: StatusAnswer, config: ClusterConfig | undefined, now: number): string {
@@ -26,26 +27,12 @@ export function formatSummary(answer: StatusAnswer, config: ClusterConfig | unde
     ...servicesTable(status, verdict, config),
     ...replicasTable(status),
     ...labelled("nodes", nodeLines(status)),
-    ...labelled("links", linkDoubts(status).flatMap(withFix)),
+    ...labelled(paint("warning", "links"), linkDoubts(status).flatMap(withFix)),
     ...labelled("tickets", ticketLines(status)),
     ...labelled("witness", witnessLines(status)),
-    ...labelled("warnings", warningsIn(status, now).flatMap(withFix)),
+    ...labelled(paint("warning", "warnings"), warningsIn(status, now).flatMap(withFix)),
   ].join("\n")
 }
-
-/** For both texts. A word in a table or list is coloured only where it stands alone, not in a sentence. */
-export const highlights: readonly Highlight[] = [
-  [/^healthy$/, "good"],
-  [/^degraded$/, "warning"],
-  [/^(degraded: .*|no-rights|hangs)$/, "bad"],
-  [/^(faults|warnings|links)(?= {2})/, "warning"],
-  [/(?<=^ +)-> .*/, "strong"],
-  [/NOT (SURVIVED|READY|AGREED|OPEN)|DIFFERS|MISSING|FAILED|OPERATOR ONLY|not survived/, "bad"],
-  [/(?<= {2})(failed|blocked|down|silent|unreachable|quarantined)(?= {2}|,|$)/, "bad"],
-  [/(?<= {2}|; )down(?=: )/, "bad"],
-  [/(?<= {2})(unknown|suspect|starting|stopping|may lack writes)(?= {2}|[,:]|$)/, "warning"],
-  [/(?<= {2})(survived|running|in sync|ok)(?= {2}|[,:]|$)/, "good"],
-]
 
 function servicesTable(
   status: NodeStatus,
@@ -54,22 +41,22 @@ function servicesTable(
 ): readonly string[] {
   const cells = (name: string): readonly string[] => {
     const found = resourcesOf(name, status, config)
-    if (found === undefined) return ["unknown", "unknown"]
+    if (found === undefined) return [paintState("unknown"), paintState("unknown")]
     return [firstAddresses(found.addresses) || "-", found.others.join(", ") || "-"]
   }
   const services = status.services.map((service) => {
     const { name, state, owner = "-", active_site: site } = service
-    const place = isElsewhere(service) ? ["active", `site ${site}`] : [state, owner]
+    const place = isElsewhere(service) ? ["active", `site ${site}`] : [paintState(state), owner]
     return [name, ...place, ...cells(name), remarksOn(service, status, verdict).join("; ")]
   })
   const clones = (status.clones ?? []).flatMap(({ name, instances }) => {
     const groups = [...Map.groupBy(instances, ({ state, reason }) => `${state} ${reason}`).values()]
-    if (groups.length === 0) return [[name, "unknown", "-", ...cells(name), "clone"]]
+    if (groups.length === 0) return [[name, paintState("unknown"), "-", ...cells(name), "clone"]]
     return groups.map((same) => {
       const { state = "", reason = "" } = same[0] ?? {}
       const nodes = same.map(({ node }) => node)
       const where = state === "running" ? listOf(nodes, 3) : nodes.join(", ")
-      return [name, state, where, ...cells(name), reason === "" ? "clone" : `clone; ${reason}`]
+      return [name, paintState(state), where, ...cells(name), reason === "" ? "clone" : `clone; ${reason}`]
     })
   })
   const rows = [...services, ...clones]

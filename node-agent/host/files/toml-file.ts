@@ -69,16 +69,13 @@ export function plainOfText(text: string): unknown {
   return toml.kind === "ok" ? toml.value.plain : undefined
 }
 
-/**
- * Formats errors as compilers do: `cluster.toml:12:1: timings.lease_ms: found ...`. The rule number comes
- * last, because it means little to operators.
- */
+/** Formats errors as compilers do: `cluster.toml:12:1: timings.lease_ms: found ...`. */
 export function formatConfigErrors(file: string, errors: readonly LocatedError[]): readonly string[] {
   return errors.map((error) => `${file}:${error.line}:${error.column}: ${errorText(error)}`)
 }
 
 export function errorText({ key, message }: LocatedError): string {
-  return `${key === "" ? "" : `${key}: `}${message.replace(/^(\[[A-Z]+\d+\]) (.*)$/s, "$2 $1")}`
+  return `${key === "" ? "" : `${key}: `}${message}`
 }
 
 function unreadable(cause: unknown): string {

@@ -117,12 +117,12 @@ export const ocf = describeKind({
     if (!isReplicated) return
     // These replicas cannot follow a primary at another site, which has a different address there.
     if (siteCount > 1)
-      refuse(table, "replicas", `[C16] found true with ${siteCount} sites, expected a ticket of one site`)
+      refuse(table, "replicas", `found true with ${siteCount} sites, expected a ticket of one site [C16]`)
     if (agent !== replicatedDisk) return
     if (nodeCount !== 2)
-      refuse(table, "nodes", `[C16] found ${nodeCount}, expected 2, because DRBD 8.4 has two nodes`)
+      refuse(table, "nodes", `found ${nodeCount}, expected 2, because DRBD 8.4 has two nodes [C16]`)
     if (proof !== undefined && proof !== "gate")
-      refuse(table, "proof", `[C16] found "${proof}", expected "gate" with the agent ${replicatedDisk}`)
+      refuse(table, "proof", `found "${proof}", expected "gate" with the agent ${replicatedDisk} [C16]`)
   },
   warnings: () => [],
 })

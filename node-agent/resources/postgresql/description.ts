@@ -119,7 +119,7 @@ export const postgresql = describeKind({
   check({ table, settings }) {
     for (const [name, value] of Object.entries(settings)) {
       const problem = settingProblem(name, value)
-      if (problem !== undefined) refuse(table, "settings", `[C17] ${problem}`)
+      if (problem !== undefined) refuse(table, "settings", `${problem} [C17]`)
     }
   },
   warnings: () => [],

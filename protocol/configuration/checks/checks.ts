@@ -70,7 +70,7 @@ function checkVotes(draft: Draft, site: SiteDraft, nodes: readonly NodeDraft[]):
     refuse(
       site.table,
       "policy",
-      '[V8] found "last-man-standing" without a [witness] table, expected "split", because no witness can vouch for the last node',
+      'found "last-man-standing" without a [witness] table, expected "split", because no witness can vouch for the last node [V8]',
     )
   }
   if (site.tieBreaker === undefined) return
@@ -79,14 +79,14 @@ function checkVotes(draft: Draft, site: SiteDraft, nodes: readonly NodeDraft[]):
     refuse(
       site.table,
       "tie_breaker",
-      "[V7] found together with a [witness] table, expected only one of the two, because the witness breaks ties",
+      "found together with a [witness] table, expected only one of the two, because the witness breaks ties [V7]",
     )
   }
   if (nodes.every((node) => node.votes !== undefined) && votes % 2 === 1) {
     refuse(
       site.table,
       "tie_breaker",
-      `[V7] found at a site with ${votes} votes, expected only with an even number, because an odd number has no ties`,
+      `found at a site with ${votes} votes, expected only with an even number, because an odd number has no ties [V7]`,
     )
   }
   const elsewhere = draft.nodes.find((node) => node.name === site.tieBreaker && node.site !== site.name)
@@ -94,7 +94,7 @@ function checkVotes(draft: Draft, site: SiteDraft, nodes: readonly NodeDraft[]):
     refuse(
       site.table,
       "tie_breaker",
-      `[V7] found ${describe(site.tieBreaker)} of site ${elsewhere.site ?? "unknown"}, expected a node of this site`,
+      `found ${describe(site.tieBreaker)} of site ${elsewhere.site ?? "unknown"}, expected a node of this site [V7]`,
     )
   }
 }
@@ -160,7 +160,7 @@ function checkRestarts({ migrationThreshold, resources }: ServiceDraft): void {
   for (const { table, restartLimit } of resources) {
     if (restartLimit === undefined || restartLimit < migrationThreshold) continue
     const figures = `${restartLimit} < ${migrationThreshold} is false`
-    refuse(table, "restart_limit", `[C14] restart_limit < migration_threshold: ${figures}`)
+    refuse(table, "restart_limit", `restart_limit < migration_threshold: ${figures} [C14]`)
   }
 }
 
@@ -171,21 +171,21 @@ function checkReplicas({ table, clone, replicas, resources }: ServiceDraft, kind
   for (const each of replicas === true ? others : resources) {
     const expected = "expected only in the first resource with replicas = true"
     for (const key of ownKeys)
-      if (has(each.table, key)) refuse(each.table, key, `[C16] found here, ${expected}`)
+      if (has(each.table, key)) refuse(each.table, key, `found here, ${expected} [C16]`)
     if (kindNamedBy(each, kinds)?.replicas?.isRequired)
-      refuse(each.table, "kind", `[C16] found "${each.kind}", ${expected}`)
+      refuse(each.table, "kind", `found "${each.kind}", ${expected} [C16]`)
   }
   if (replicas !== true) {
     // In a clone, these keys have an error of their own.
     if (clone === true) return
     for (const key of ["synchronous", "patience_ms", "max_lag_ms", "alone", "other_sites"])
-      if (has(table, key)) refuse(table, key, "[C16] found here, expected only with replicas = true")
+      if (has(table, key)) refuse(table, key, "found here, expected only with replicas = true [C16]")
     return
   }
   if (first?.kind === undefined) return
   const support = kindNamedBy(first, kinds)?.replicas
   if (support !== undefined && (support.condition?.holds(first) ?? true)) return
-  refuse(table, "replicas", `[C16] found true, expected a first resource of kind ${replicatedKinds(kinds)}`)
+  refuse(table, "replicas", `found true, expected a first resource of kind ${replicatedKinds(kinds)} [C16]`)
 }
 
 /** The generic kinds come first in `kinds`, and are suggested last. */
@@ -203,12 +203,12 @@ function checkAlone(draft: Draft, { table, replicas, alone, ...service }: Servic
   const blocking = kindsWhere(kinds, (kind) => kind.replicas?.canBlockWrites)
   const [first] = resources
   if (first?.kind !== undefined && !blocking.includes(first.kind))
-    refuse(table, "alone", `[C16] found "wait", expected a first resource of kind ${quoted(blocking)}`)
+    refuse(table, "alone", `found "wait", expected a first resource of kind ${quoted(blocking)} [C16]`)
   const able = nodesOfTicket(draft, ticket).filter(({ name }) => nodes?.includes(name) ?? true)
   for (const site of new Set(able.map((node) => node.site))) {
     const { length: count } = able.filter((node) => node.site === site || service.otherSites === "in-sync")
     const found = `found "wait" with ${count} node${count === 1 ? "" : "s"} at site ${site}`
-    if (count <= needed) refuse(table, "alone", `[C16] ${found}, expected more than ${needed}`)
+    if (count <= needed) refuse(table, "alone", `${found}, expected more than ${needed} [C16]`)
   }
 }
 
@@ -229,11 +229,11 @@ function checkClone({ table, clone, resources }: ServiceDraft, kinds: Kinds): vo
   const keys = serviceKeys(kinds)
   for (const { name, inClones } of Object.values<Keys[string]>(keys))
     if (!inClones && has(table, name))
-      refuse(table, name, "[C19] found with clone = true, which is for services that run on all their nodes")
+      refuse(table, name, "found with clone = true, which is for services that run on all their nodes [C19]")
   for (const resource of resources) {
     if (kindNamedBy(resource, kinds)?.mayBeCloned === false) {
       const expected = "expected another service for it, with the key only_with"
-      refuse(resource.table, "kind", `[C19] found "${resource.kind}" in a clone, ${expected}`)
+      refuse(resource.table, "kind", `found "${resource.kind}" in a clone, ${expected} [C19]`)
     }
     const own = keysFor(keys.resources.value.tables?.groups ?? [], resource)
     for (const { name, inClones = true } of Object.values(own))
@@ -241,7 +241,7 @@ function checkClone({ table, clone, resources }: ServiceDraft, kinds: Kinds): vo
         refuse(
           resource.table,
           name,
-          "[C19] found in a clone, expected only in a service that runs on one node",
+          "found in a clone, expected only in a service that runs on one node [C19]",
         )
   }
 }
@@ -260,13 +260,13 @@ function checkCompanions(draft: Draft, service: ServiceDraft): void {
       refuse(
         service.table,
         "only_with",
-        `[C19] found ${name}, which anti_affinity keeps apart from this service`,
+        `found ${name}, which anti_affinity keeps apart from this service [C19]`,
       )
     if (!nodesOf(companion).some((node) => own.includes(node)))
       refuse(
         service.table,
         "only_with",
-        `[C19] found ${name}, which runs on none of the nodes of this service`,
+        `found ${name}, which runs on none of the nodes of this service [C19]`,
       )
   }
 }
@@ -277,7 +277,7 @@ function checkLinkThresholds({ links }: Draft): void {
   refuse(
     links.table,
     has(links.table, "jitter_critical_ms") ? "jitter_critical_ms" : "jitter_ms",
-    `[C11] found jitter_ms = ${links.jitter} and jitter_critical_ms = ${links.jitterCritical}, expected jitter_critical_ms not below jitter_ms`,
+    `found jitter_ms = ${links.jitter} and jitter_critical_ms = ${links.jitterCritical}, expected jitter_critical_ms not below jitter_ms [C11]`,
   )
 }
 
@@ -306,7 +306,7 @@ function checkTimings(draft: Draft): void {
     refuse(
       draft.table,
       "profile",
-      `[T20] found ${largestSite(draft)} nodes at a site, expected at most ${fastProfile.nodes} with the profile fast; use the profile energy`,
+      `found ${largestSite(draft)} nodes at a site, expected at most ${fastProfile.nodes} with the profile fast; use the profile energy [T20]`,
     )
   else if (tooShort !== undefined) refuseFor(["pass_ms"], tooShort)
   for (const { rule, message } of brokenTimingRules(timings)) refuseFor(rule.keys, message)
@@ -320,7 +320,7 @@ function checkTimings(draft: Draft): void {
   for (const { watchdog } of draft.nodes) {
     if (watchdog?.timeout === undefined || watchdog.timeout >= 3 * timings.lease) continue
     const figures = `${watchdog.timeout} >= 3 * ${timings.lease} is false`
-    refuse(watchdog.table, "timeout_s", `[WD1] timeout_s * 1000 >= 3 * lease_ms: ${figures}`)
+    refuse(watchdog.table, "timeout_s", `timeout_s * 1000 >= 3 * lease_ms: ${figures} [WD1]`)
   }
 }
 

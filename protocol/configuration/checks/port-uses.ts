@@ -27,7 +27,7 @@ export function checkPortUses(draft: Draft, kinds: Kinds): void {
     })
     if (rivals.length === 0) continue
     const found = `found ${use.protocol.toUpperCase()} port ${use.port}, which is already used by ${rivals[0]}`
-    refuse(use.table, use.key, `[C24] ${found}, expected another port`)
+    refuse(use.table, use.key, `${found}, expected another port [C24]`)
   }
 }
 

@@ -119,7 +119,7 @@ function checkOrder(services: Draft["services"]): void {
     if (cycle === undefined) continue
     for (const member of cycle) reported.add(member)
     const key = after?.some((other) => other === cycle[1]) ? "after" : "only_with"
-    refuse(table, key, `[C18] found a dependency cycle: ${cycle.join(" waits for ")}`)
+    refuse(table, key, `found a dependency cycle: ${cycle.join(" waits for ")} [C18]`)
   }
 }
 

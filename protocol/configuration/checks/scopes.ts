@@ -16,10 +16,10 @@ export function checkScopes(draft: Draft, service: ServiceDraft, kinds: Kinds): 
       refuse(
         resource.table,
         key,
-        "[C23] found in the first resource with replicas = true, expected only in later ones, because the data is on every node of the service",
+        "found in the first resource with replicas = true, expected only in later ones, because the data is on every node of the service [C23]",
       )
     else if (other !== undefined)
-      refuse(resource.table, other, `[C23] found together with ${key}, expected only one of the two`)
+      refuse(resource.table, other, `found together with ${key}, expected only one of the two [C23]`)
   }
   if (!resources.some(hasScopeKey) || !resources.every((each) => isScopeValid(draft, each))) return
   const nodes = nodesOfService(draft, service)
@@ -29,7 +29,7 @@ export function checkScopes(draft: Draft, service: ServiceDraft, kinds: Kinds): 
   const empty = without(resources.filter((each) => !isPointer(each, kinds)))
   if (empty.length > 0) {
     const expected = "expected one on each node of the service"
-    refuse(table, "resource", `[C23] found none for ${empty.join(", ")}, ${expected}: ${advice}`)
+    refuse(table, "resource", `found none for ${empty.join(", ")}, ${expected}: ${advice} [C23]`)
     return
   }
   // A resource whose kind could not be read may have been the address.
@@ -40,7 +40,7 @@ export function checkScopes(draft: Draft, service: ServiceDraft, kinds: Kinds): 
   refuse(
     table,
     has(table, "proof") ? "proof" : "resource",
-    `[C23] found no gated resource for ${ungated.join(", ")}, expected one on each node with proof = "gate", because nothing else stops the service there: ${advice}`,
+    `found no gated resource for ${ungated.join(", ")}, expected one on each node with proof = "gate", because nothing else stops the service there: ${advice} [C23]`,
   )
 }
 

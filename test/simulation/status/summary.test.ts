@@ -1,8 +1,10 @@
 /** The default text of `quorumbeat status` for whole clusters in virtual time: short, and hiding nothing. */
+
+import { stripVTControlCharacters } from "node:util"
 import { expect, test } from "vitest"
 import { coloured } from "../../../node-agent/cli/colour.ts"
 import { formatDetails } from "../../../node-agent/cli/status/screen.ts"
-import { formatSummary, highlights } from "../../../node-agent/cli/status/summary.ts"
+import { formatSummary } from "../../../node-agent/cli/status/summary.ts"
 import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
@@ -183,8 +185,14 @@ test("the end of a condition is listed only if the condition was", () => {
 })
 
 test("good news is green and bad news is red", () => {
-  expect(coloured(summaryOf(pair), highlights)).toContain("\x1b[32mhealthy\x1b[0m")
-  const text = coloured(summaryOf(clusters["pair without its owner"] ?? pair), highlights)
+  expect(coloured(() => summaryOf(pair))).toContain("\x1b[32mhealthy\x1b[0m")
+  const text = coloured(() => summaryOf(clusters["pair without its owner"] ?? pair))
   expect(text).toContain("\x1b[1;31mNOT SURVIVED\x1b[0m")
   expect(text).toContain("\x1b[1;31mdown\x1b[0m: n1")
+})
+
+test("colours change neither the words nor the columns", () => {
+  for (const cluster of Object.values(clusters))
+    for (const format of [summaryOf, detailsOf])
+      expect(stripVTControlCharacters(coloured(() => format(cluster)))).toBe(format(cluster))
 })

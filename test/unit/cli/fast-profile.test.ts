@@ -14,7 +14,7 @@ describe("config check", () => {
   test("[T20] refuses a sixth node at a site", () => {
     expect(errorsOf(fast(5))).toEqual([])
     expect(errorsOf(fast(6)).map(({ message }) => message)).toEqual([
-      "[T20] found 6 nodes at a site, expected at most 5 with the profile fast; use the profile energy",
+      "found 6 nodes at a site, expected at most 5 with the profile fast; use the profile energy [T20]",
     ])
   })
 
@@ -78,7 +78,7 @@ describe("init and join", () => {
 test("the preview of a change to, under or from fast warns that other services may restart", () => {
   const ledger = { ...configOf("1x3"), profile: "industrial" } as const
   const short = { ...ledger, profile: "fast" } as const
-  const warning = [expect.stringContaining("may then be interrupted or restart")]
+  const warning = [{ warning: expect.stringContaining("may then be interrupted or restart") }]
   expect(changeRiskLines(short, short)).toEqual(warning)
   expect(changeRiskLines(short, ledger)).toEqual(warning)
   expect(changeRiskLines(ledger, short)).toEqual(warning)

@@ -59,8 +59,12 @@ describe("a new kind of resource", () => {
       withService([lock(), lock({ name: "again" })]),
       "already used by service[0].resource[0].path",
     ],
-    ["a clone", withService([lock()], { clone: true }), '[C19] found "lock-file" in a clone'],
-    ["replicas", withService([lock()], { replicas: true }), "[C16] found true, expected a first resource"],
+    [
+      "a clone",
+      withService([lock()], { clone: true }),
+      'found "lock-file" in a clone, expected another service for it, with the key only_with [C19]',
+    ],
+    ["replicas", withService([lock()], { replicas: true }), "found true, expected a first resource"],
     ["a gate that ends nothing", withService([lock()], { proof: "gate" }), 'found "gate" without'],
   ])("has an error for %s", (_, file, expected) => {
     const errors = errorsOf(parse(file)).map(({ path, message }) => `${dotted(path)}: ${message}`)

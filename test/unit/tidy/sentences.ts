@@ -20,9 +20,8 @@ const exceptions = [
   // These remove secrets from any text.
   "node-agent/host/control/witness/redaction.ts",
   "worker/alert-service/heartbeat.ts",
-  // These only lay out finished text: colours, the place of a file name or rule number, and the list of warnings.
-  ...inFolder("node-agent/cli", "config/check/check", "status/summary", "alerts/rules-file"),
-  ...inFolder("node-agent", "host/files/toml-file", "processes/output"),
+  // Puts the file name before the `LINE:COLUMN:` of the witness's API.
+  "node-agent/cli/alerts/rules-file.ts",
 ]
 
 const sentence = /([rR]eason|\bmessage|detail|why|outcome|verdict|refusal|\berror|warning|problem|\.what)/

@@ -19,7 +19,7 @@ import { type Survival, strandingsOf, strandingText, survivalOf } from "../../..
 import { exitStatus, printJson } from "../../../processes/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
 import { duration } from "../../../verdict/words.ts"
-import { type Highlight, printColoured } from "../../colour.ts"
+import { paint, printColoured } from "../../colour.ts"
 import { action } from "../../command-line/description.ts"
 import { readInput } from "../../input.ts"
 import { aligned } from "../../table.ts"
@@ -39,13 +39,6 @@ interface Checked {
   /** Undefined without `--resources`. */
   readonly machine: readonly Finding[] | undefined
 }
-
-const highlights: readonly Highlight[] = [
-  [/^valid, but .*/, "warning"],
-  [/^valid/, "good"],
-  [/^warning:/, "warning"],
-  [/^no automatic failover/, "bad"],
-]
 
 export const checkAction = action({
   summary: "check a configuration",
@@ -81,7 +74,7 @@ must be the same on every node. If the file has errors, the command prints them 
       : undefined
     const checked = { config, warnings, machine }
     if (isJson) printJson(documentOf(checked), 2)
-    else printColoured(textOf(checked, values.all), highlights)
+    else printColoured(() => textOf(checked, values.all))
     return has(machine, "problem") ? exitStatus.failed : exitStatus.done
   },
 })
@@ -124,9 +117,11 @@ function textOf(checked: Checked, isAll: boolean): string {
   const paragraphs = [
     [
       headlineOf(checked),
-      ...withoutFailover(config).map(({ name, reason }) => `no automatic failover of ${name}: ${reason}`),
+      ...withoutFailover(config).map(
+        ({ name, reason }) => `${paint("bad", "no automatic failover")} of ${name}: ${reason}`,
+      ),
       ...(machine === undefined ? [] : machineLines(machine)),
-      ...warnings.map((warning) => `warning: ${warning}`),
+      ...warnings.map((warning) => `${paint("warning", "warning:")} ${warning}`),
     ],
     summaryOf(config, isAll),
     ...(isAll ? [] : failureTables(config)),
@@ -146,10 +141,10 @@ function headlineOf({ config, warnings, machine }: Checked): string {
   ]
   const count = warnings.length + (machine ?? []).filter(({ level }) => level === "warning").length
   const warned = count === 0 ? "" : ` (${count} ${count === 1 ? "warning" : "warnings"})`
-  if (objections.length > 0) return `valid, but ${objections.join(", and ")}${warned}`
+  if (objections.length > 0) return paint("warning", `valid, but ${objections.join(", and ")}${warned}`)
   const promise =
     config.services.length === 0 ? "no service to fail over" : "every service survives the loss of a node"
-  return `valid: ${promise}${warned}`
+  return `${paint("good", "valid")}: ${promise}${warned}`
 }
 
 function withoutFailover(
@@ -162,11 +157,10 @@ function withoutFailover(
 }
 
 function machineLines(findings: readonly Finding[]): readonly string[] {
+  const labels = { problem: "", warning: `${paint("warning", "warning:")} `, note: "note: " }
   const proviso = has(findings, "warning") ? ", unless a warning above applies" : ""
   return [
-    ...findings.map(
-      ({ level, subject, text }) => `${level === "problem" ? "" : `${level}: `}${subject}: ${text}`,
-    ),
+    ...findings.map(({ level, subject, text }) => `${labels[level]}${subject}: ${text}`),
     ...(has(findings, "problem") ? [] : [`this machine can run every resource${proviso}`]),
   ]
 }

@@ -1,7 +1,9 @@
 /** What the profile `fast` requires and costs, for `quorumbeat config check`. */
+
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { fastProfile, linkThresholdsOf } from "../../../../protocol/configuration/profiles.ts"
 import { gateLoss, slowdownMax } from "../../../../protocol/handover.ts"
+import type { Line } from "../../../processes/output.ts"
 
 export function profileLines(config: ClusterConfig): readonly string[] {
   const { profile, timings, sites, nodes } = config
@@ -23,12 +25,15 @@ export function profileLines(config: ClusterConfig): readonly string[] {
 }
 
 /** For the preview of a change. The change runs under the old timings and the ring forms under the new. */
-export function changeRiskLines(active: ClusterConfig, next: ClusterConfig): readonly string[] {
+export function changeRiskLines(active: ClusterConfig, next: ClusterConfig): readonly Line[] {
   const isFast = active.profile === "fast" || next.profile === "fast"
   const isKept = active.services.some(({ name }) => next.services.some((each) => each.name === name))
   if (!isFast || !isKept) return []
   return [
-    "warning: with profile fast, a change can take longer than the lease. Services that it does not touch " +
-      "may then be interrupted or restart",
+    {
+      warning:
+        "with profile fast, a change can take longer than the lease. Services that it does not touch " +
+        "may then be interrupted or restart",
+    },
   ]
 }

@@ -5,13 +5,14 @@ import { configChange } from "../../../../protocol/configuration/change/change.t
 import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { type ClusterFacts, clusterModel } from "../../../preview/cluster-model.ts"
 import { type Survival, strandingsIn, strandingText, survivalOf } from "../../../preview/survival.ts"
+import type { Line } from "../../../processes/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
 import { duration } from "../../../verdict/words.ts"
 import { type NodeFindings, unableNodes } from "./preflight.ts"
 
 export interface FailoverChanges {
   /** Services that end up without automatic failover. These lines come before all other output. */
-  readonly losses: readonly string[]
+  readonly losses: readonly Line[]
   /** One line for each service and kind of failure whose answer changes. */
   readonly changes: readonly string[]
 }
@@ -28,7 +29,7 @@ export function failoverChanges(
   findings: readonly NodeFindings[],
   facts: ClusterFacts = {},
 ): FailoverChanges {
-  const losses: string[] = []
+  const losses: Line[] = []
   const changes: string[] = []
   const able = withoutUnable(next, findings)
   const [whyBefore, whyAfter] = [outagesNow(active, facts), outagesNow(able, stillTrue(facts, active, next))]
@@ -47,14 +48,15 @@ export function failoverChanges(
       const now = is?.kind === "survived" ? whyAfter(service, lost) : undefined
       if (now !== undefined) changes.push(`${subject}: NOT SURVIVED ${now}`)
       if (now !== undefined && old && was?.kind === "survived" && !whyBefore(old, lost))
-        losses.push(`warning: after this change, ${service.name} has no automatic failover ${now}`)
+        losses.push({ warning: `after this change, ${service.name} has no automatic failover ${now}` })
       if (isSame) continue
       if (is?.kind === "survived" || (lost === "site" && after.node.kind === "not-survived")) continue
       const failover = `automatic failover${lost === "site" ? " to another site" : ""}`
       const reason = is?.reason ?? "its ticket has one site"
       if (was?.kind === "survived")
-        losses.push(`warning: this change loses the ${failover} of ${service.name}: ${reason}`)
-      else if (old === undefined) losses.push(`warning: ${service.name} will have no ${failover}: ${reason}`)
+        losses.push({ warning: `this change loses the ${failover} of ${service.name}: ${reason}` })
+      else if (old === undefined)
+        losses.push({ warning: `${service.name} will have no ${failover}: ${reason}` })
     }
   }
   return { losses, changes }

@@ -10,6 +10,7 @@ import type { NodeReport } from "../../../host/control/history/answers.ts"
 import { type Checklist, checkMachine, type MachineFinding } from "../../../host/control/preflight/check.ts"
 import { questionsFor } from "../../../host/control/preflight/questions.ts"
 import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
+import type { Line } from "../../../processes/output.ts"
 import { fetchStatus } from "../../agent-client.ts"
 import { askNode } from "../../questions.ts"
 
@@ -154,18 +155,18 @@ export function unableNodes(all: readonly NodeFindings[], names: readonly string
 }
 
 /** One line for each finding, with all nodes that have it. */
-export function findingLines(all: readonly NodeFindings[]): readonly string[] {
+export function findingLines(all: readonly NodeFindings[]): readonly Line[] {
   const found = all.flatMap(({ node, answer }) =>
     answer.kind === "ok" ? answer.value.map((finding) => ({ node, finding })) : [],
   )
   const alike = Map.groupBy(found, ({ finding: { subject, text } }) => `${subject}: ${text}`)
   return [
     ...[...alike].map(([text, same]) => {
-      const label = same[0]?.finding.level === "note" ? "note" : "warning"
-      return `${label}: on ${same.map(({ node }) => node.name).join(", ")}: ${text}`
+      const placed = `on ${same.map(({ node }) => node.name).join(", ")}: ${text}`
+      return same[0]?.finding.level === "note" ? `note: ${placed}` : { warning: placed }
     }),
     ...all.flatMap(({ node, answer }) =>
-      answer.kind === "error" ? [`warning: ${node.name} was not checked: ${answer.error}`] : [],
+      answer.kind === "error" ? [{ warning: `${node.name} was not checked: ${answer.error}` }] : [],
     ),
   ]
 }

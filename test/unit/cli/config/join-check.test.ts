@@ -4,7 +4,7 @@ import { newClusterText, withNode } from "../../../../node-agent/cli/config/text
 import { withService } from "../../../../node-agent/cli/config/text/service-text.ts"
 import { agreeTo, fitnessFor } from "../../../../node-agent/cli/joining/fitness.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
-import { print, withHeadlines } from "../../../../node-agent/processes/output.ts"
+import { lineText, print, withHeadlines } from "../../../../node-agent/processes/output.ts"
 import { accepted, key } from "../../../support/config-builder.ts"
 
 const read = (text: string) => accepted(readConfigText(text, sha256Hex))
@@ -41,14 +41,18 @@ test("a node without a fence device costs the automatic failover, and a missing 
   const fence =
     '[[fence]]\nname = "pdu"\nagent = "fence_missing"\nnodes = ["n1", "n2"]\nplugs = { n1 = "1", n2 = "2" }\n'
   const fitness = await third(`${pairWith("operator")}\n${fence}`)
-  expect(fitness?.losses).toEqual([expect.stringContaining("loses the automatic failover of web")])
-  expect(fitness?.lines.join("\n")).toMatch(/warning: on n3: fence device pdu: .*fence_missing/)
+  expect(fitness?.losses).toEqual([
+    { warning: expect.stringContaining("loses the automatic failover of web") },
+  ])
+  expect(fitness?.lines.map(lineText).join("\n")).toMatch(/warning: on n3: fence device pdu: .*fence_missing/)
   expect(fitness).toMatchObject({ isDoubtful: true, risk: undefined })
 })
 
 test("a missing program is named, and so is a node that is down", async () => {
   const fitness = await third(pairWith("self-lease", "/nowhere/job"), ["n2"])
-  expect(fitness?.lines.join("\n")).toMatch(/on n3: service web.*nowhere.*NOT SURVIVED while n2 is down/s)
+  expect(fitness?.lines.map(lineText).join("\n")).toMatch(
+    /on n3: service web.*nowhere.*NOT SURVIVED while n2 is down/s,
+  )
   expect(fitness?.isDoubtful).toBe(true)
 })
 

@@ -52,9 +52,9 @@ describe("[LC25] the outlook of a change", () => {
   ])("names the loss of automatic failover through %s", (_, next, reason) => {
     const { losses, changes } = failoverChanges(pair(ipService), next, [])
     expect(losses).toEqual([
-      expect.stringMatching(/^warning: this change loses the automatic failover of web: /),
+      { warning: expect.stringMatching(/^this change loses the automatic failover of web: /) },
     ])
-    expect(losses[0]).toContain(reason)
+    expect(losses[0]).toEqual({ warning: expect.stringContaining(reason) })
     expect(changes).toEqual([expect.stringMatching(/survived within .* -> NOT SURVIVED$/)])
   })
 
@@ -63,16 +63,18 @@ describe("[LC25] the outlook of a change", () => {
     expect(
       failoverChanges(sites(selfLease), sites({ ...selfLease, nodes: ["n1", "n2"] }), []).losses,
     ).toEqual([
-      "warning: this change loses the automatic failover to another site of web: no other site can run it",
+      {
+        warning: "this change loses the automatic failover to another site of web: no other site can run it",
+      },
     ])
   })
 
   test("does not count a node that cannot run the service", () => {
     const findings = found(ok([{ level: "problem", subject: "s", text: "no such unit", prevents: ["web"] }]))
     expect(failoverChanges(pair(undefined), pair(ipService), findings).losses).toEqual([
-      "warning: web will have no automatic failover: only n1 can run it",
+      { warning: "web will have no automatic failover: only n1 can run it" },
     ])
-    expect(findingLines(findings)).toEqual(["warning: on n2: s: no such unit"])
+    expect(findingLines(findings)).toEqual([{ warning: "on n2: s: no such unit" }])
   })
 
   test("says if a node that is down makes the answer worse", () => {
@@ -85,7 +87,13 @@ describe("[LC25] the outlook of a change", () => {
     })
     expect(failoverChanges(of(5), of(5), [], { down: ["n3"] })).toEqual({ losses: [], changes: [] })
     expect(failoverChanges(of(5), of(5, { nodes: ["n1", "n3"] }), [], { down: ["n3"] })).toEqual({
-      losses: [expect.stringContaining("after this change, web has no automatic failover while n3 is down")],
+      losses: [
+        {
+          warning: expect.stringContaining(
+            "after this change, web has no automatic failover while n3 is down",
+          ),
+        },
+      ],
       changes: [`${now}no other node could run it`],
     })
   })

@@ -239,7 +239,9 @@ describe("ticket extend", () => {
 
   it("refuses two sites without a witness, as the invitation has warned", () => {
     const text = pair.replace(witness, "")
-    expect(planLines(fileOf(text).active, "south").at(-1)).toContain("warning: two sites need a witness")
+    expect(planLines(fileOf(text).active, "south").at(-1)).toEqual({
+      warning: expect.stringContaining("two sites need a witness"),
+    })
     expect(() => extended(withSouth(text), "web=10.2.0.50/24")).toThrow("two sites need a witness")
   })
 })

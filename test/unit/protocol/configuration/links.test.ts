@@ -40,13 +40,13 @@ describe("[C11] thresholds of links", () => {
       links: { jitter_critical_ms: 4 },
       path: ["links", "jitter_critical_ms"],
       message:
-        "[C11] found jitter_ms = 5 and jitter_critical_ms = 4, expected jitter_critical_ms not below jitter_ms",
+        "found jitter_ms = 5 and jitter_critical_ms = 4, expected jitter_critical_ms not below jitter_ms [C11]",
     },
     {
       links: { jitter_ms: 11 },
       path: ["links", "jitter_ms"],
       message:
-        "[C11] found jitter_ms = 11 and jitter_critical_ms = 10, expected jitter_critical_ms not below jitter_ms",
+        "found jitter_ms = 11 and jitter_critical_ms = 10, expected jitter_critical_ms not below jitter_ms [C11]",
     },
   ])("$message", ({ links, path, message }) => {
     expect(errorsOf(withLinks(links))).toEqual([{ path, message }])

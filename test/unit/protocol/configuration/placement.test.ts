@@ -50,11 +50,11 @@ describe("services apart, and back", () => {
     [{ ledger: ["archives"] }, "did you mean archive?"],
     [
       { ledger: ["archive"], archive: ["ledger"] },
-      "[C18] found a dependency cycle: ledger waits for archive waits for ledger",
+      "found a dependency cycle: ledger waits for archive waits for ledger [C18]",
     ],
     [
       { ledger: ["archive"], archive: ["billing"], billing: ["archive"] },
-      "[C18] found a dependency cycle: archive waits for billing waits for archive",
+      "found a dependency cycle: archive waits for billing waits for archive [C18]",
     ],
   ])("[C18] after = %j is refused", (after: Readonly<Record<string, readonly string[]>>, expected) => {
     const all = ["ledger", "archive", "billing"].map((name) =>
@@ -84,17 +84,25 @@ describe("services apart, and back", () => {
   })
 
   test.each<{ ledger: Plain; proxy?: Plain; error: string }>([
-    { ledger: {}, proxy: { mode: "manual", after: ["ledger"] }, error: "[C19] found with clone = true" },
-    { ledger: {}, proxy: ipService, error: '[C19] found "ip" in a clone' },
+    {
+      ledger: {},
+      proxy: { mode: "manual", after: ["ledger"] },
+      error: "found with clone = true, which is for services that run on all their nodes [C19]",
+    },
+    {
+      ledger: {},
+      proxy: ipService,
+      error: 'found "ip" in a clone, expected another service for it, with the key only_with [C19]',
+    },
     { ledger: { after: ["proxy"] }, error: 'found "proxy", expected one of' },
     {
       ledger: { only_with: ["proxy"], nodes: ["n1"] },
       proxy: { nodes: ["n2"] },
-      error: "[C19] found proxy, which runs on none",
+      error: "found proxy, which runs on none of the nodes of this service [C19]",
     },
     {
       ledger: { only_with: ["archive"], anti_affinity: ["archive"] },
-      error: "[C19] found archive, which anti_affinity",
+      error: "found archive, which anti_affinity keeps apart from this service [C19]",
     },
     { ledger: { only_with: ["archive"], after: ["archive"] }, error: "" },
   ])("[C19] $ledger beside a clone with $proxy: $error", ({ ledger, proxy = {}, error }) => {
@@ -130,7 +138,7 @@ describe("failures", () => {
     expect(errorsOf(parse(plant({}, 3)))).toEqual([
       {
         path: ["service", 0, "resource", 0, "restart_limit"],
-        message: "[C14] restart_limit < migration_threshold: 3 < 3 is false",
+        message: "restart_limit < migration_threshold: 3 < 3 is false [C14]",
       },
     ])
   })

@@ -62,7 +62,7 @@ test.each([
 ])("[C16] refused: %s", (_, plain, expected) => {
   const found = messages(plain)
   expect(found).toHaveLength(1)
-  expect(found[0]).toMatch(/^\[C16\]/)
+  expect(found[0]).toMatch(/\[C16\]$/)
   expect(found[0]).toContain(expected)
 })
 
@@ -87,10 +87,10 @@ test("[C16] DRBD has replicas on two nodes, behind the gate", () => {
   const two = { replicas: true, nodes: ["n1", "n2"] }
   expect(messages(cluster({ ...two, proof: "gate" }, disk, address))).toEqual([])
   expect(messages(cluster({ ...two, nodes: ["n1"], proof: "gate" }, disk, address))).toEqual([
-    "[C16] found 1, expected 2, because DRBD 8.4 has two nodes",
+    "found 1, expected 2, because DRBD 8.4 has two nodes [C16]",
   ])
   expect(messages(cluster({ ...two, proof: "operator" }, disk, address))).toEqual([
-    '[C16] found "operator", expected "gate" with the agent ocf:linbit:drbd',
+    'found "operator", expected "gate" with the agent ocf:linbit:drbd [C16]',
   ])
 })
 
@@ -108,7 +108,7 @@ test("[C17] a setting that loses writes is refused at its resource", () => {
     parse(cluster({ replicas: true }, { ...database, settings: { fsync: "off", work_mem: "8MB" } })),
   )
   expect(error?.path).toEqual(["service", 0, "resource", 0, "settings"])
-  expect(error?.message).toContain('[C17] fsync is "off"')
+  expect(error?.message).toMatch(/^fsync is "off".* \[C17\]$/)
 })
 
 test("[C10] a default that is written out changes no checksum", () => {

@@ -194,7 +194,7 @@ describe("inequalities", () => {
       const errors = errorsOf(parse({ ...oneSite(), profile, timings }))
       expect(errors).toContainEqual({
         path: ["timings", blamed],
-        message: `[${rule}] ${broken?.text}: ${numbers} is false`,
+        message: `${broken?.text}: ${numbers} is false [${rule}]`,
       })
     },
   )
@@ -226,12 +226,7 @@ describe("inequalities", () => {
 
   test("all broken rules are reported, each with its numbers", () => {
     const errors = errorsOf(parse({ ...oneSite(), timings: { lease_ms: 90, claim_stagger_ms: 500 } }))
-    expect(errors.map((error) => error.message.slice(0, 5).replace(/\].*/, "]"))).toEqual([
-      "[T1]",
-      "[T5]",
-      "[T14]",
-      "[T15]",
-    ])
+    expect(errors.map((error) => error.message.split(" ").at(-1))).toEqual(["[T1]", "[T5]", "[T14]", "[T15]"])
   })
 
   test("a rule is skipped if one of its keys could not be read", () => {
@@ -269,7 +264,7 @@ describe("the budget of a pass", () => {
   test("[T17] is enough for the nodes of the largest site, or the error names a value that is enough", () => {
     const errors = errorsOf(parse({ ...oneSite(30), profile: "energy" })).map(({ message }) => message)
     expect(errors).toEqual([
-      "[T17] pass_ms >= nodes / 3: 5 >= 30 / 3 is false, because the token would not reach all nodes in time; set pass_ms = 10 and raise lease_ms by twice the difference (T1)",
+      "pass_ms >= nodes / 3: 5 >= 30 / 3 is false, because the token would not reach all nodes in time; set pass_ms = 10 and raise lease_ms by twice the difference (T1) [T17]",
     ])
     expect(
       errorsOf(parse({ ...oneSite(30), profile: "energy", timings: { pass_ms: 10, lease_ms: 190 } })),

@@ -281,13 +281,16 @@ describe("configuration of votes", () => {
   test.each([
     [
       { votes: [1, 1], policy: "split", witness: true, tieBreaker: 0 },
-      "[V7] found together with a [witness] table",
+      "found together with a [witness] table, expected only one of the two, because the witness breaks ties [V7]",
     ],
     [
       { votes: [1, 1, 1], policy: "split", witness: false, tieBreaker: 0 },
-      "[V7] found at a site with 3 votes",
+      "found at a site with 3 votes, expected only with an even number, because an odd number has no ties [V7]",
     ],
-    [{ votes: [2, 1], policy: "split", witness: false, tieBreaker: 0 }, "[V7] found at a site with 3 votes"],
+    [
+      { votes: [2, 1], policy: "split", witness: false, tieBreaker: 0 },
+      "found at a site with 3 votes, expected only with an even number, because an odd number has no ties [V7]",
+    ],
   ] as const)("[V7] a tie-breaker is refused in %j", (layout, message) => {
     const errors = errorsOf(parseLayout(layout))
     expect(errors).toEqual([{ path: ["site", 0, "tie_breaker"], message: expect.stringContaining(message) }])
@@ -300,7 +303,7 @@ describe("configuration of votes", () => {
     expect(errorsOf(parse(plain))).toEqual([
       {
         path: ["site", 0, "tie_breaker"],
-        message: '[V7] found "n3" of site south, expected a node of this site',
+        message: 'found "n3" of site south, expected a node of this site [V7]',
       },
     ])
   })
