@@ -46,7 +46,7 @@ export function isUnknownCommand(error: string): boolean {
 
 /** Whether the error of `askNode` says that the agent is too old for the question. */
 export function isUnknownQuestion(error: string): boolean {
-  return error.endsWith("this agent does not know the question")
+  return /this agent does not (know the question|support this query)$/.test(error)
 }
 
 /** Agents before 0.4.0 refuse to leave without a code. */

@@ -5,10 +5,14 @@
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { ClusterConfig, NextStep } from "../../../protocol/configuration/cluster.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
+import type { NodeStatus } from "../../core/status.ts"
 import { documentOf, readDocument } from "../../host/files/configuration-document.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { CommandFailure, failure, print } from "../../processes/output.ts"
+import { holderFor } from "../../verdict/in-charge.ts"
+import type { OtherAgent } from "../agent-client.ts"
 import { uninterrupted } from "../interruption.ts"
+import { agentAt, orLocal } from "../site-agent.ts"
 import { nameBlocked } from "./absent-owners.ts"
 import { orderWithStops, readNote, removeNote, startNoted, writeNote } from "./older-agents.ts"
 import { awaitQuorum, awaitStep, type Order, orderStep } from "./ordering.ts"
@@ -27,6 +31,26 @@ export interface StepOptions {
   readonly checksum: string
   /** Further steps, which the cluster applies when it can. The command does not wait for them. */
   readonly later?: readonly Step[]
+}
+
+/**
+ * The agent that orders the steps: at the site whose ring changes first (SPEC LC1), or else at the one that has
+ * to stop services (SPEC LC8). If that site cannot be asked, the local ring does what it safely can.
+ */
+export async function agentForSteps(
+  steps: readonly Step[],
+  status: NodeStatus,
+  { runtimeDirectory, destroyed }: Pick<StepOptions, "runtimeDirectory" | "destroyed">,
+): Promise<OtherAgent | undefined> {
+  const [first] = steps
+  const stays = ({ id }: { readonly id: number }) =>
+    steps.every(({ to }) => to.nodes.some((each) => each.id === id))
+  if (first === undefined || first.from.sites.length === 1 || !stays(status.node)) return undefined
+  const holders = steps
+    .flatMap((step) => stoppable(step, destroyed))
+    .flatMap((name) => holderFor(status, first.from, name) ?? [])
+  const site = first.change.site ?? (holders.includes(status.node.site) ? undefined : holders[0])
+  return agentAt(runtimeDirectory, site, stays).catch(orLocal)
 }
 
 /** Resolves when the last step is active. Without steps, it cleans up after an interrupted command. */

@@ -16,11 +16,11 @@ import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/
 import { clusterFactsIn, clusterModel } from "../../preview/cluster-model.ts"
 import { exitStatus, failure, print, usageFailure, warn } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
-import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
+import { fetchConfiguration, fetchConfigurationText, fetchStatus, withAgent } from "../agent-client.ts"
 import { noteChange, noteFields, noteWarnings } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
 import { refuseAbsentOwners } from "./absent-owners.ts"
-import { makeSteps } from "./apply-steps.ts"
+import { agentForSteps, makeSteps } from "./apply-steps.ts"
 import { changeRiskLines, profileLines } from "./check/profile-lines.ts"
 import { readNote } from "./older-agents.ts"
 import { nameSitesBehind } from "./other-sites.ts"
@@ -109,8 +109,8 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const unknown = destroyed.find((site) => !active.sites.some(({ name }) => name === site))
   if (unknown !== undefined) throw usageFailure(`--destroyed ${unknown}: the cluster has no such site`)
   const previous = await fetchConfigurationText(runtimeDirectory)
-  const { status } = await fetchStatus(runtimeDirectory)
-  const own = siteId(status.node.site)
+  const local = await fetchStatus(runtimeDirectory)
+  const own = siteId(local.status.node.site)
   if (destroyed.includes(own)) throw usageFailure(`--destroyed ${own}: this node belongs to that site`)
   const plan = (next: ClusterConfig, file: string) =>
     stepsTo(active, next, file, previous, { ...consent, destroyed, own })
@@ -129,9 +129,11 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
     print(same)
     if (noted.length === 0) return exitStatus.done
   }
+  const agent = await agentForSteps(steps, local.status, { runtimeDirectory, destroyed })
+  const { status } = (await agent?.status()) ?? local
   if (active.witness && read.value.witness && steps.some(({ to }) => to.witness === undefined))
     refuseMinorities(read.value, status)
-  const here = stepsAt(steps, own)
+  const here = stepsAt(steps, siteId(status.node.site))
   const isPossible = steps.length > 0 && steps.every((step) => step.change.refusals.length === 0)
   const next = isPossible ? read.value : active
   const findings = change.findings ?? (await preflight({ active, next, text }, runtimeDirectory))
@@ -140,11 +142,8 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   for (const line of outlook.losses) print(line)
   if (steps.length > 1) print(`the change takes ${steps.length} steps, each with its own version`)
   for (const [index, step] of steps.entries()) {
-    await showStep(step, runtimeDirectory, {
-      destroyed,
-      dead: [...dead, ...clusterModel(next).outages.keys()],
-      status,
-    })
+    const facts = { destroyed, dead: [...dead, ...clusterModel(next).outages.keys()], status }
+    await withAgent(agent, () => showStep(step, runtimeDirectory, facts))
     if (index >= here.length && step.change.site !== undefined)
       print(`must be applied at site ${step.change.site}`)
     await refuseForeignKey(step, runtimeDirectory)
@@ -165,9 +164,9 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
     throw failure(
       `nothing was changed, because no node could run ${dead.join(", ")}. Fix that, or add --force`,
     )
-  await refuseToStart(steps, runtimeDirectory, { destroyed, noted })
+  await withAgent(agent, () => refuseToStart(steps, runtimeDirectory, { destroyed, noted }))
   const stopping = here.flatMap((step) => stoppable(step, destroyed))
-  await refuseAbsentOwners(runtimeDirectory, stopping)
+  await withAgent(agent, () => refuseAbsentOwners(runtimeDirectory, stopping))
   const duplicates = await refuseUsedAddresses(active, read.value, runtimeDirectory)
   if (duplicates.length > 0 && change.mayBeSame && !consent.force)
     throw failure(
@@ -181,14 +180,17 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
     return exitStatus.done
   }
   await consent.confirm?.(findings)
-  await makeSteps(steps, { runtimeDirectory, destroyed, checksum: read.value.checksum })
+  await withAgent(agent, () =>
+    makeSteps(steps, { runtimeDirectory, destroyed, checksum: read.value.checksum }),
+  )
   const last = steps.at(-1)?.to
   noteChange()
   noteConfiguration(last ?? active)
   const others = active.sites
     .map(({ name }) => name)
-    .filter((name) => name !== own && !destroyed.includes(name))
-  if (last !== undefined && others.length > 0) await nameSitesBehind(runtimeDirectory, others, last.version)
+    .filter((name) => name !== status.node.site && !destroyed.includes(name))
+  if (last !== undefined && others.length > 0)
+    await withAgent(agent, () => nameSitesBehind(runtimeDirectory, others, last.version))
   const added = steps.flatMap((step) => step.change.added?.name ?? [])
   if (added.length > 0)
     print(

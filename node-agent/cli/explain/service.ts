@@ -13,6 +13,7 @@ import { checkLines } from "../../verdict/services/checks.ts"
 import { idleAtHolder, standbyLines, standbysIn } from "../../verdict/whereabouts.ts"
 import { duration, timeText } from "../../verdict/words.ts"
 import { keepRecordAt } from "../agent-client.ts"
+import { agentFor, orLocal } from "../site-agent.ts"
 
 export interface Where {
   readonly runtimeDirectory: string
@@ -26,7 +27,19 @@ export async function explainService(
   { runtimeDirectory, stateDirectory }: Where,
   at: number | undefined,
 ): Promise<readonly string[]> {
+  const holder = at === undefined ? await agentFor(runtimeDirectory, service.name).catch(orLocal) : undefined
+  const there = (await holder?.status())?.status
+  const entry = there?.services.find(({ name }) => name === service.name)
   const lines = at === undefined ? currentLines(status, service) : []
+  // A flight record covers only its own site.
+  if (there !== undefined && entry !== undefined)
+    return [
+      ...lines,
+      "",
+      `Site ${there.node.site} reports:`,
+      ...currentLines(there, entry),
+      `\`quorumbeat history --service ${service.name}\` shows how it got there.`,
+    ]
   const record = at === undefined ? await currentRecord(runtimeDirectory) : recordOf(stateDirectory, at)
   const until = instant(
     at === undefined ? Number.MAX_VALUE : record.heading.monotonic - (record.heading.wall - at),
@@ -72,7 +85,7 @@ export function currentLines(status: NodeStatus, service: ServiceEntry): readonl
 function placeElsewhere({ name, active_site: site, at_holder: there }: ServiceEntry): string {
   const idle = idleAtHolder(there)
   if (idle !== undefined) return `${name} is ${idle}.`
-  if (site !== undefined) return `${name} runs at site ${site}. Run this command there to see its node.`
+  if (site !== undefined) return `${name} runs at site ${site}.`
   return (
     `${name} is not running at this site, because: this site does not hold the ticket. ` +
     "No other site reports that it runs it."

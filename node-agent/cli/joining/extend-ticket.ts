@@ -17,6 +17,7 @@ import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { exitStatus, failure, print, usageFailure, valid } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
+import { holderOf } from "../../verdict/in-charge.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { applyText } from "../config/apply.ts"
@@ -26,6 +27,7 @@ import { TomlEditor } from "../config/text/toml-editor.ts"
 import { confirmed } from "../operator/action.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
 import { docsDirectory } from "../paths.ts"
+import { agentAt } from "../site-agent.ts"
 import type { File } from "./node-steps.ts"
 import { hasSite, needsWitness } from "./site-checks.ts"
 
@@ -50,7 +52,9 @@ export async function extendTicket(
     print(`ticket ${ticket} already has site ${site}; nothing has changed`)
     return exitStatus.done
   }
-  const refusal = refusalNow(file.active, extension, (await fetchStatus(runtimeDirectory)).status)
+  const own = await fetchStatus(runtimeDirectory)
+  const holder = await agentAt(runtimeDirectory, holderOf(own.status, file.active, ticket))
+  const refusal = refusalNow(file.active, extension, ((await holder?.status()) ?? own).status)
   if (refusal !== undefined) throw failure(refusal)
   const names = servicesOf(file.active, ticket).map(({ name }) => name)
   const directory = existsSync(defaultPaths.config) ? dirname(defaultPaths.config) : runtimeDirectory
@@ -264,10 +268,10 @@ function refusalNow(
   const [only] = allowed
   const mandate =
     allowed.length === 1
-      ? { held: only === node.site && rights.voice.held, holder: only }
+      ? { held: only === node.site && rights.voice.held }
       : rights.mandates.find((each) => each.ticket === ticket)
   if (mandate?.held !== true)
-    return `this site does not hold ticket ${ticket}: run the command on a node with quorum at ${mandate?.holder ?? "the site that does"}`
+    return `no site with quorum is known to hold ticket ${ticket}: see quorumbeat status`
   const silent = sites.find(({ state }) => state === "silent")
   if (silent !== undefined)
     return `site ${silent.name} is silent: start its agents, and wait until quorumbeat status shows it. Nothing has stopped`

@@ -14,6 +14,8 @@ import {
   fetchStatus,
   isFirstRelease,
   OlderAgent,
+  type OtherAgent,
+  withAgent,
 } from "../agent-client.ts"
 import {
   action,
@@ -32,6 +34,8 @@ interface OperatorAction<Described extends Options, Names extends readonly strin
   readonly risk?: (words: Words<Names>) => string
 }
 
+type Agents = readonly (OtherAgent | undefined)[]
+
 /** An action that sends one command to the core and prints its answer. */
 export function coreAction<const Described extends Options, const Names extends readonly string[] = []>(
   description: OperatorAction<Described, Names> & {
@@ -39,15 +43,17 @@ export function coreAction<const Described extends Options, const Names extends 
     readonly command: (
       words: Words<Names>,
       status: () => Promise<NodeStatus>,
-      values: Values<Described>,
+      values: Values<Described> & Values<typeof agentOption>,
     ) => OperatorCommand | Promise<OperatorCommand>
     /** What the answer at the prompt rests on. It must be known, and the same before and after the prompt. */
     readonly basis?: (status: NodeStatus) => string | undefined
+    /** The agents that each get the command. By default the local one, which finds the ring in charge. */
+    readonly agents?: (words: Words<Names>, runtimeDirectory: string) => Promise<Agents>
     /** Waits for what the nodes do after the core has accepted the command. */
     readonly settle?: ((words: Words<Names>, runtimeDirectory: string) => Promise<void>) | undefined
   },
 ): Description {
-  const { command: commandOf, risk, basis, settle, options, ...text } = description
+  const { command: commandOf, risk, basis, agents: agentsFor, settle, options, ...text } = description
   const common = { ...(risk && confirmation), ...agentOption }
   for (const name of Object.keys(common))
     assert(options?.[name] === undefined, `an action does not redefine --${name}`)
@@ -60,14 +66,17 @@ export function coreAction<const Described extends Options, const Names extends 
       const command = await commandOf(
         words,
         async () => (await fetchStatus(directory)).status,
-        values as Values<Described>,
+        values as Values<Described> & CommonValues,
       )
-      if (risk !== undefined && !yes) await confirmedOn(basis, risk(words), directory)
+      const agents = (await agentsFor?.(words, directory)) ?? [undefined]
+      if (risk !== undefined && !yes) await confirmedOn(basis, risk(words), directory, agents)
       // An agent of 0.1.0 would ignore the option.
       if ("once" in command && isFirstRelease(await fetchStatus(directory))) throw new OlderAgent()
       await checkTargetSite(directory, command)
       const awaitEffect = hasTerminal() && !isJson ? await watchMove(directory, command) : undefined
-      const result = await commandAgent(directory, command)
+      const [first, ...others] = agents
+      const result = await withAgent(first, () => commandAgent(directory, command))
+      for (const agent of others) await withAgent(agent, () => commandAgent(directory, command))
       await settle?.(words, directory)
       show(result, () => result.message)
       if (awaitEffect !== undefined) print(await awaitEffect())
@@ -80,14 +89,14 @@ async function confirmedOn(
   basis: ((status: NodeStatus) => string | undefined) | undefined,
   risk: string,
   runtimeDirectory: string,
+  agents: Agents,
 ): Promise<void> {
   if (basis === undefined || !hasTerminal()) return confirmed(risk)
-  const before = basis((await fetchFreshStatus(runtimeDirectory, exitStatus.failed)).status)
+  const look = async () => basis((await fetchFreshStatus(runtimeDirectory, exitStatus.failed)).status)
+  const lookAtAll = () => Promise.all(agents.map((agent) => withAgent(agent, look)))
+  const before = await lookAtAll()
   await confirmed(risk)
-  if (
-    before === undefined ||
-    basis((await fetchFreshStatus(runtimeDirectory, exitStatus.failed)).status) !== before
-  )
+  if ((await lookAtAll()).some((now, index) => now === undefined || now !== before[index]))
     throw failure("the situation has changed; nothing was done")
 }
 

@@ -15,19 +15,22 @@ import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { usageFailure } from "../../processes/output.ts"
 import { membershipOf } from "../../verdict/membership.ts"
-import { agentOption } from "../agent-client.ts"
+import { agentOption, withAgent } from "../agent-client.ts"
 import { action, type Description } from "../command-line/description.ts"
 import { command } from "../command-line/parse.ts"
 import { extendTicket } from "../joining/extend-ticket.ts"
-import { agentAction, confirmation, coreAction } from "./action.ts"
+import { agentAt, agentFor, agentsAwaiting, orLocal } from "../site-agent.ts"
+import { agentAction, confirmation, confirmed, coreAction, hasTerminal } from "./action.ts"
 import { addService } from "./add-service.ts"
 import { awaitUnguarded } from "./enabled-units.ts"
 import { Instances } from "./instances.ts"
 import { removeNode } from "./remove-node.ts"
 import { printCopies, reinitReplica, restartInstances } from "./replicas.ts"
 import { removeService } from "./services.ts"
+import { movingAlong } from "./target-site.ts"
 
-const untilAllMembers = "The command returns when all members of the site have received it."
+const untilAllMembers =
+  "The command works on any node, and returns when all members of the site in charge have received it."
 
 type OnService = Exclude<
   Extract<OperatorCommand, { service: ServiceName }>,
@@ -59,19 +62,23 @@ also confirms that it has stopped, and another node may then start it. Make sure
       command: ([name]) => ({ kind: "service-cleanup", service: serviceName(name) }),
     }),
     move: coreAction({
-      summary: "switchover: stop the service, then start it on another node of the same site",
-      about: `Stops the service, then starts it on another node of the same site (switchover). The service fails back to that node
+      summary: "switchover: stop the service, then start it on another node",
+      about: `Stops the service, then starts it on another node (switchover). The service fails back to that node
 whenever the node can run it, unless you use --once or a start there fails. On a terminal, the command waits
-and says where the service runs.`,
+and says where the service runs. A move to another site takes the ticket and its other services along.`,
       words: ["SERVICE", "NODE"],
-      options: { once: { about: "move once; the service does not fail back to NODE later" } },
+      options: {
+        once: { about: "move once; the service does not fail back to NODE later" },
+        yes: { about: "do not ask on a terminal if other services move along" },
+      },
       examples: ["service move ledger a2"],
-      command: async ([name, target], status, { once }) => ({
-        kind: "service-move",
-        service: serviceName(name),
-        to: findTarget(await status(), name, target),
-        ...(once && { once }),
-      }),
+      async command([name, target], fetch, { once, yes }) {
+        const status = await fetch()
+        const to = findTarget(status, name, target)
+        const risk = yes || !hasTerminal() ? undefined : movingAlong(status, name, to)
+        if (risk !== undefined) await confirmed(risk)
+        return { kind: "service-move", service: serviceName(name), to, ...(once && { once }) }
+      },
     }),
     "accept-loss": coreAction({
       summary: "continue with the data of NODE, which lacks writes, because no in-sync replica will return",
@@ -80,10 +87,11 @@ after a point-in-time restore. First shows where each copy ends. A node without 
       words: ["SERVICE", "NODE"],
       options: { create: { about: "NODE has no data: start with an empty database" } },
       risk: ([name, target]) => `acknowledged writes to ${name} that ${target} does not have will be lost`,
-      async command([name, target], fetch, { create }) {
+      async command([name, target], fetch, { create, "runtime-dir": directory }) {
         const status = await fetch()
         const node = findTarget(status, name, target)
-        printCopies(status.services.find((each) => each.name === name))
+        const agent = await agentAt(directory, status.peers.find(({ id }) => id === node)?.site)
+        printCopies((await withAgent(agent, fetch)).services.find((each) => each.name === name))
         return { kind: "service-accept-loss", service: serviceName(name), node, ...(create && { create }) }
       },
     }),
@@ -133,7 +141,7 @@ function onNode(kind: "node-standby" | "node-online", summary: string): Descript
 
 export const node = command("node", {
   summary: "put a node in standby, bring it back online, remove it, or move it to new hardware",
-  about: "Controls whether a node may run services. NODE must be in the same site as this machine.",
+  about: "Controls whether a node may run services.",
   examples: ["node standby a2"],
   notes: `A node stays in standby when its agent restarts. Standby ends when all agents of the site have been stopped.
 ${untilAllMembers}`,
@@ -159,8 +167,13 @@ function onMaintenance(kind: "maintenance-on" | "maintenance-off", summary: stri
     summary,
     words: ["[SERVICE]"],
     command: ([name]) => ({ kind, service: name === undefined ? undefined : serviceName(name) }),
-    settle: kind === "maintenance-on" ? ([name], directory) => awaitUnguarded(name, directory) : undefined,
+    settle: kind === "maintenance-on" ? settleMaintenance : undefined,
   })
+}
+
+async function settleMaintenance([name]: readonly (string | undefined)[], directory: string): Promise<void> {
+  const agent = name === undefined ? undefined : await agentFor(directory, name).catch(orLocal)
+  await withAgent(agent, () => awaitUnguarded(name, directory))
 }
 
 export const maintenance = command("maintenance", {
@@ -183,7 +196,7 @@ ${untilAllMembers}`,
 export const ticket = command("ticket", {
   summary: "move a ticket and its services to another site",
   about: "Moves a ticket, and with it all services that need the ticket, to another site (site switchover).",
-  notes: "The services stop here before the other site gets the ticket.",
+  notes: "The services stop before the other site gets the ticket.",
   actions: {
     move: coreAction({
       summary: "move the ticket to SITE",
@@ -194,7 +207,7 @@ export const ticket = command("ticket", {
     extend: action({
       summary: "let SITE take over the services of the ticket",
       changes: true,
-      about: `Adds a site to those that may hold the ticket. Run it at the site that holds the ticket, while all sites are up. The
+      about: `Adds a site to those that may hold the ticket. All sites must be up. The
 ticket's services stop for a few seconds, so the command shows the change and asks first.`,
       words: ["TICKET", "SITE"],
       options: {
@@ -228,6 +241,7 @@ the node's agent nor a later grant of the ticket.`,
       examples: ["fence confirm a2 --yes"],
       risk: ([name]) => `if ${name} still runs a service, that service will run twice`,
       basis: membershipOf,
+      agents: ([name], directory) => agentsAwaiting(directory, name),
       command: async ([name], status) => ({ kind: "fence-confirm", node: findNode(await status(), name) }),
     }),
   },

@@ -6,8 +6,9 @@ import type { InstanceAnswer } from "../../host/control/api/instance-requests.ts
 import type { JobKind, JobsReport } from "../../host/control/services/replica/instance-jobs.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { failure, print, succeeded, usageFailure } from "../../processes/output.ts"
-import { askOwnNode, fetchStatus, OlderAgent } from "../agent-client.ts"
+import { askOwnNode, fetchStatus, OlderAgent, type OtherAgent, withAgent } from "../agent-client.ts"
 import { askNode } from "../questions.ts"
+import { agentFor, orLocal } from "../site-agent.ts"
 import { operatorName } from "./name.ts"
 
 export type Replica = NonNullable<ServiceEntry["replicas"]>[number]
@@ -24,18 +25,21 @@ export class Instances {
   readonly name: string
   readonly runtimeDirectory: string
   readonly #printed = new Set<string>()
+  #holder: Promise<OtherAgent | undefined> | undefined
 
   constructor(name: string, runtimeDirectory: string) {
     this.name = name
     this.runtimeDirectory = runtimeDirectory
   }
 
-  /** The service in a status that is newer than this call. */
+  /** The service in a status that is newer than this call, if possible from the site that runs it. */
   async service(): Promise<ServiceEntry> {
+    this.#holder ??= agentFor(this.runtimeDirectory, this.name).catch(orLocal)
+    const holder = await this.#holder
     const from = performance.now()
     for (; performance.now() - from < silenceMax; await sleep(poll)) {
       const asked = performance.now()
-      const { status, age_ms } = await fetchStatus(this.runtimeDirectory, "often")
+      const { status, age_ms } = await withAgent(holder, () => fetchStatus(this.runtimeDirectory, "often"))
       const service = status.services.find(({ name }) => name === this.name)
       if (service === undefined) throw usageFailure(`there is no service ${this.name}`)
       if (asked - age_ms >= from) return service

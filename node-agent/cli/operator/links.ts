@@ -24,7 +24,7 @@ const addressWords = "NODE=ADDRESS..."
 
 export const link = command("link", {
   summary: "add, change or remove a link between the nodes of a site",
-  about: `Changes the networks over which the nodes of this site communicate, on all nodes together. LINK is the number that
+  about: `Changes the networks over which the nodes of a site communicate, on all nodes together. LINK is the number that
 \`quorumbeat status\` shows. An address without a port gets the default one: 5405 on link 1, 5406 on link 2. A serial line is written
 as a1=serial:/dev/ttyS0, and a shared disk as a1=disk:/dev/disk/by-id/wwn-0x5000c500a1b2c3d4.`,
   examples: ["link add a1=10.1.0.1 a2=10.1.0.2"],
@@ -42,7 +42,7 @@ as a1=serial:/dev/ttyS0, and a shared disk as a1=disk:/dev/disk/by-id/wwn-0x5000
       run: changeLink,
     }),
     remove: agentAction({
-      summary: "remove a link",
+      summary: "remove a link of this site",
       words: ["LINK"],
       risk: ([number]) => `this removes link ${number}, so the nodes will no longer communicate over it`,
       run: removeLink,
@@ -52,7 +52,7 @@ as a1=serial:/dev/ttyS0, and a shared disk as a1=disk:/dev/disk/by-id/wwn-0x5000
 
 async function addLink(words: readonly string[], runtimeDirectory: string): Promise<number> {
   refuseUnfinished(await fetchConfiguration(runtimeDirectory))
-  const site = await siteHere(runtimeDirectory)
+  const site = await siteOf(words, runtimeDirectory)
   const addresses = addressesIn(words, site.nodes, site.networks)
   checkOwnAddress(site, addresses)
   const isSpare = [...addresses.values()].some(([link]) => "kind" in link)
@@ -66,7 +66,7 @@ async function changeLink(
   runtimeDirectory: string,
 ): Promise<number> {
   refuseUnfinished(await fetchConfiguration(runtimeDirectory))
-  const site = await siteHere(runtimeDirectory)
+  const site = await siteOf(words, runtimeDirectory)
   const index = indexOf(word, site)
   const addresses = addressesIn(words, site.nodes, index)
   checkOwnAddress(site, addresses)
@@ -78,7 +78,7 @@ async function changeLink(
 
 /** Also abandons an unfinished change to addresses that do not work. */
 async function removeLink([word = ""]: readonly string[], runtimeDirectory: string): Promise<number> {
-  const site = await siteHere(runtimeDirectory)
+  const site = await siteOf([], runtimeDirectory)
   const index = indexOf(word, site)
   if (site.networks === 1 && index === 0)
     throw usageFailure(`link ${word} is the only ${site.links === 1 ? "one" : "network"}`)
@@ -99,11 +99,12 @@ interface Site {
   ) => Promise<number>
 }
 
-/** The site of the agent on this machine. */
-async function siteHere(runtimeDirectory: string): Promise<Site> {
+/** The site of the first node that is named, or else that of this machine. */
+async function siteOf([first]: readonly string[], runtimeDirectory: string): Promise<Site> {
   const { text, active } = await currentFile(runtimeDirectory)
   const { status } = await fetchStatus(runtimeDirectory)
-  const nodes = active.nodes.filter(({ site }) => site === status.node.site)
+  const named = active.nodes.find(({ name }) => first?.startsWith(`${name}=`)) ?? status.node
+  const nodes = active.nodes.filter(({ site }) => site === named.site)
   const count = Math.max(0, ...nodes.map((node) => linksOf(node).length))
   const filled = (node: NodeConfig): readonly AnyLink[] => {
     const links = linksOf(node)
@@ -144,7 +145,7 @@ function addressesIn(
         : parseUdpAddress(bracketed(text), defaults.firstLinkPort + index)
       if (!nodes.some((node) => node.name === name))
         throw usageFailure(
-          `${word}: expected a node of this site: ${nodes.map((node) => node.name).join(", ")}`,
+          `${word}: expected a node of site ${nodes[0]?.site}: ${nodes.map((node) => node.name).join(", ")}`,
         )
       if (address === undefined)
         throw usageFailure(`${word}: expected an address, for example ${name}=10.1.0.1`)

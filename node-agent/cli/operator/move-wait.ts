@@ -5,8 +5,9 @@ import type { OperatorCommand } from "../../core/step/events.ts"
 import { CommandFailure, exitStatus, failure } from "../../processes/output.ts"
 import { logAdvice } from "../../verdict/advice/advice.ts"
 import { judge } from "../../verdict/verdict.ts"
-import { fetchStatus } from "../agent-client.ts"
+import { fetchStatus, withAgent } from "../agent-client.ts"
 import { freshStatus } from "../config/ordering.ts"
+import { agentAt, orLocal } from "../site-agent.ts"
 
 /** In ms. It covers the stop on one node and the start on another, for most services. */
 const timeout = 60_000
@@ -22,20 +23,22 @@ export class FailedMove extends CommandFailure {
 
 /**
  * Call this before the command is ordered. Returns the wait, which throws if the service does not arrive.
- * Undefined for other commands, in maintenance, and for a move to another site, which is a ticket move.
+ * Undefined for other commands, in maintenance, for a vacant ticket, and if the target cannot be asked.
  */
 export async function watchMove(
   runtimeDirectory: string,
   command: OperatorCommand,
 ): Promise<(() => Promise<string>) | undefined> {
   if (command.kind !== "service-move") return undefined
-  const { node, peers, services } = (await fetchStatus(runtimeDirectory)).status
+  const own = (await fetchStatus(runtimeDirectory)).status
+  const target = [own.node, ...own.peers].find(({ id }) => id === command.to)
+  const agent = await agentAt(runtimeDirectory, target?.site).catch(orLocal)
+  const { node, services, rights } = (await agent?.status())?.status ?? own
   const before = services.find(({ name }) => name === command.service)
-  const target = [node, ...peers].find(({ id }) => id === command.to)
   if (before === undefined || before.maintenance || target?.site !== node.site) return undefined
-  // The move takes effect only when this site gets the ticket.
-  if (before.reason_code === "no-ticket") return undefined
-  return () => awaitMove(before, target.name, runtimeDirectory)
+  const { holder_heard } = rights.mandates.find(({ ticket }) => ticket === before.ticket) ?? {}
+  if (before.reason_code === "no-ticket" && holder_heard !== true) return undefined
+  return () => withAgent(agent, () => awaitMove(before, target.name, runtimeDirectory))
 }
 
 async function awaitMove(before: ServiceEntry, target: string, runtimeDirectory: string): Promise<string> {
@@ -64,7 +67,7 @@ async function awaitMove(before: ServiceEntry, target: string, runtimeDirectory:
   }
 }
 
-/** Like `watchMove`, for the services that run here under a ticket. Undefined if there are none. */
+/** Like `watchMove`, for the services that run under a ticket. Undefined if there are none. */
 export async function watchTicketMove(
   runtimeDirectory: string,
   command: OperatorCommand,
@@ -72,17 +75,17 @@ export async function watchTicketMove(
   if (command.kind !== "ticket-move") return undefined
   const { ticket, to } = command
   const moving = (await fetchStatus(runtimeDirectory)).status.services
-    .filter((each) => each.ticket === ticket && each.state === "running")
+    .filter((each) => each.ticket === ticket && (each.state === "running" || each.active_site !== undefined))
     .map(({ name }) => name)
   if (moving.length === 0) return undefined
   return async () => {
     const from = performance.now()
     for (;;) {
-      const { services } = judge(await fetchStatus(runtimeDirectory, "often"))
-      const missing = moving.filter(
-        (name) =>
-          !services.some((each) => each.name === name && each.runs === "elsewhere" && each.site === to),
+      const answer = await fetchStatus(runtimeDirectory, "often")
+      const arrived = judge(answer).services.filter(({ runs, site }) =>
+        runs === "here" ? answer.status.node.site === to : runs === "elsewhere" && site === to,
       )
+      const missing = moving.filter((name) => !arrived.some((each) => each.name === name))
       if (missing.length === 0) return `The services of ticket ${ticket} run at site ${to}`
       if (performance.now() - from > timeout)
         throw failure(

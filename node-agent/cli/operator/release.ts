@@ -13,6 +13,7 @@ import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { CommandFailure, failure, print } from "../../processes/output.ts"
 import { askCore, commandAgent, fetchConfiguration, fetchStatus, Refusal } from "../agent-client.ts"
 import type { NodeCopy } from "../config/preview/copies.ts"
+import { agentAt } from "../site-agent.ts"
 import type { Instances } from "./instances.ts"
 
 /** Times in ms. */
@@ -95,9 +96,10 @@ export function stateLines(copies: readonly NodeCopy[], released: Released | und
 /** The database is not stopped for a removal that cannot succeed. */
 async function refuseEarly({ name, runtimeDirectory }: Instances, service: ServiceEntry): Promise<void> {
   if (service.maintenance) throw failure(`${name} is in maintenance: end that first`)
-  const { node, peers, witness } = (await fetchStatus(runtimeDirectory)).status
-  const site = peers.find((peer) => peer.name === service.last_primary)?.site ?? node.site
-  if (site !== node.site) throw failure(`the primary of ${name} is at site ${site}: run the command there`)
+  const own = await fetchStatus(runtimeDirectory)
+  const site = own.status.peers.find((peer) => peer.name === service.last_primary)?.site
+  const agent = await agentAt(runtimeDirectory, site)
+  const { witness } = ((await agent?.status()) ?? own).status
   if (witness.state === "unreachable")
     throw failure(`the witness does not answer, so ${name} cannot be removed now: see quorumbeat status`)
 }

@@ -17,7 +17,7 @@ import { exitStatus, failure, print, usageFailure } from "../../processes/output
 import { kinds } from "../../resources/kinds.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { guardRemoval } from "../../resources/systemd/guards.ts"
-import { agentOption, commandAgent, Refusal } from "../agent-client.ts"
+import { agentOption, commandAgent, Refusal, withAgent } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { noteConfiguration } from "../config/apply.ts"
@@ -28,7 +28,9 @@ import { failoverChanges } from "../config/preview/next-failure.ts"
 import type { Step } from "../config/steps.ts"
 import { findSelf } from "../config/this-node.ts"
 import { newWarnings } from "../config/warnings.ts"
+import type { File } from "../joining/node-steps.ts"
 import { askNode } from "../questions.ts"
+import { agentAt } from "../site-agent.ts"
 import { confirmation, confirmed, hasTerminal } from "./action.ts"
 import { removalPlan } from "./removal-plan.ts"
 import { currentFile } from "./services.ts"
@@ -40,7 +42,7 @@ const moveTimeout = 300_000
 
 export const removeNode = action({
   summary: "move the node's services away, stop its agent, and remove it from the cluster",
-  about: `Removes a node from the running cluster. Run it on another node of the same site. If NODE is running, its services
+  about: `Removes a node from the running cluster. Run it on any other node. If NODE is running, its services
 move first, and then its agent stops. Tie-breakers, votes, fence devices and the \`nodes\` of services are adjusted.
 
 If NODE is down and may still run a service, make sure that its machine is off, and add --is-off. The command can be
@@ -76,6 +78,13 @@ async function remove(name: string, asked: RemoveOptions): Promise<number> {
     return exitStatus.done
   }
   refuseHere(active, node, findSelf(active, (await freshStatus(runtimeDirectory)).node.name))
+  const agent = await agentAt(runtimeDirectory, node.site, ({ id }) => id !== node.id)
+  return withAgent(agent, () => removeAtItsSite(file, node, asked))
+}
+
+async function removeAtItsSite(file: File, node: NodeConfig, asked: RemoveOptions): Promise<number> {
+  const { runtimeDirectory } = asked
+  const { active } = file
   // A node that has just stopped counts as heard for a moment longer.
   const isDecided = ({ peers }: NodeStatus) => peers.find(({ id }) => id === node.id)?.state !== "init"
   await awaitStatus(`${node.name} to join or fall silent`, runtimeDirectory, failoverTimeout, isDecided)
@@ -120,8 +129,10 @@ function refuseHere({ nodes }: ClusterConfig, node: NodeConfig, self: NodeConfig
     throw usageFailure(
       `${node.name} is the only node of site ${node.site}: remove the site with quorumbeat config apply FILE`,
     )
-  if (node.id === self.id || node.site !== self.site)
-    throw usageFailure(`run this command on another node of site ${node.site}: ${others.join(", ")}`)
+  if (node.id === self.id)
+    throw usageFailure(
+      `the removal stops this agent, so run this command on another node, such as ${others.join(", ")}`,
+    )
 }
 
 function refuseNow(config: ClusterConfig, node: NodeConfig, status: NodeStatus): void {

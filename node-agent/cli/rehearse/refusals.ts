@@ -25,8 +25,5 @@ export function whyNotHere({ config, own: { status } }: Survey<StatusAnswer>, na
     return `${name} is a clone: it runs on all of its nodes and never fails over`
   const service = config.services.find((each) => each.name === name)
   if (service === undefined) return `there is no service ${name}`
-  const { held, holder } = status.rights.mandates.find(({ ticket }) => ticket === service.ticket) ?? {}
-  if (held === false && holder !== undefined)
-    return `site ${holder} holds the ticket of ${name}; run the command there`
-  return `${name} is not running at this site; see quorumbeat status`
+  return `${name} is not running at site ${status.node.site}; see quorumbeat status`
 }

@@ -13,11 +13,14 @@ import {
   fetchFreshStatus,
   fetchStatus,
   OlderAgent,
+  type OtherAgent,
+  withAgent,
 } from "../agent-client.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { uninterrupted } from "../interruption.ts"
 import { askNode } from "../questions.ts"
+import { agentAt, agentFor } from "../site-agent.ts"
 import type { Switchover } from "./observer.ts"
 import { refusalsOf, whyNotHere } from "./refusals.ts"
 import { RoundTrip, type TripOptions } from "./round-trip.ts"
@@ -37,8 +40,8 @@ Statuses are about 200 ms apart. The gap includes the stop and the start, but no
 
 export const rehearse = command("rehearse", {
   summary: "test failover: switch services over to each node and site that could take them, and back",
-  about: `Shows the switchovers that would test SERVICE, or all services that run at this site. With --yes it carries them out and
-prints each gap. Each switchover interrupts the service.
+  about: `Shows the switchovers that would test SERVICE, or all services that run at this site (on a standby site: at the active
+one). With --yes it carries them out and prints each gap. Each switchover interrupts the service.
 
 The cluster must be healthy and not in maintenance. The rehearsal stops at the first problem. It restores the placement and
 your preferences, also when it is interrupted.`,
@@ -66,13 +69,16 @@ your preferences, also when it is interrupted.`,
     // The lock comes before the survey, so that of two rehearsals at least one sees the other.
     const release = yes ? await lock(runtimeDirectory) : () => undefined
     try {
-      const survey = await surveyOf(runtimeDirectory, release !== undefined)
+      const agent = await agentOfRehearsal(runtimeDirectory, name)
+      const survey = await surveyOf(runtimeDirectory, agent, release !== undefined)
       const report = planned(survey, name)
       for (const trip of report.trips) for (const line of planLines(trip)) say(line)
       const status =
         yes && report.outcome === "planned"
           ? await uninterrupted((signal) =>
-              carryOut(survey, report, say, { runtimeDirectory, hold: values.hold * 1_000, signal }),
+              withAgent(agent, () =>
+                carryOut(survey, report, say, { runtimeDirectory, hold: values.hold * 1_000, signal }),
+              ),
             )
           : exitStatus[report.outcome === "planned" ? "done" : "failed"]
       noteChange(yes && report.outcome !== "refused")
@@ -90,19 +96,31 @@ function lock(runtimeDirectory: string): ReturnType<typeof lockRehearsal> {
   })
 }
 
-async function surveyOf(runtimeDirectory: string, isOnlyOneHere: boolean): Promise<Survey<StatusAnswer>> {
+async function agentOfRehearsal(runtimeDirectory: string, name?: string): Promise<OtherAgent | undefined> {
+  if (name !== undefined) return agentFor(runtimeDirectory, name)
+  const { services } = (await fetchStatus(runtimeDirectory)).status
+  if (services.some(({ state }) => state === "running")) return undefined
+  return agentAt(runtimeDirectory, services.find((each) => each.active_site !== undefined)?.active_site)
+}
+
+/** `own` is the status of `agent`. */
+async function surveyOf(
+  runtimeDirectory: string,
+  agent: OtherAgent | undefined,
+  isOnlyOneHere: boolean,
+): Promise<Survey<StatusAnswer>> {
   const config = await fetchConfiguration(runtimeDirectory)
   const own = await fetchStatus(runtimeDirectory)
-  const others: NodeReport[] = []
+  const others: StatusAnswer[] = agent === undefined ? [] : [own]
   const obstacles = isOnlyOneHere ? [] : [`another rehearsal is running on ${own.status.node.name}`]
   for (const peer of own.status.peers) {
     const answer = await askNode<NodeReport>(runtimeDirectory, peer, { kind: "status" })
     if (answer.kind === "error") obstacles.push(`no status from ${peer.name}: ${answer.error}`)
-    else others.push(answer.value)
+    else if (peer.id !== agent?.id) others.push(answer.value)
     if (answer.kind === "ok" && answer.value.is_rehearsing)
       obstacles.push(`another rehearsal is running on ${peer.name}`)
   }
-  return { config, own: await fetchFreshStatus(runtimeDirectory), others, obstacles }
+  return { config, own: await withAgent(agent, () => fetchFreshStatus(runtimeDirectory)), others, obstacles }
 }
 
 function planned(survey: Survey<StatusAnswer>, name: string | undefined): Report {

@@ -331,7 +331,7 @@ export class RoundTrip {
     const { name } = service
     const { owner, preferred, ticket = "" } = this.#surveyed(name) ?? {}
     if (!holdsTicket(status, ticket))
-      return `${name} is not back. At the site that holds the ticket, run: quorumbeat ticket move ${ticket} ${status.node.site}`
+      return `${name} is not back. To restore that: quorumbeat ticket move ${ticket} ${status.node.site}`
     const preference = preferred === undefined ? "" : ` and preferred ${preferred}`
     const move = preferred === undefined ? `${owner} --once` : preferred
     return `${describe(service)}; it ran on ${owner}${preference}. To restore that: quorumbeat service move ${name} ${move}`
@@ -354,7 +354,9 @@ export class RoundTrip {
   }
 
   async #order(command: OperatorCommand): Promise<Refusal | undefined> {
-    const result = await askCore(this.#options.runtimeDirectory, command, `${operatorName()} (rehearsal)`)
+    // While the ticket is away, a move only chooses the node to which the service returns.
+    const { id } = this.#survey.own.status.node
+    const result = await askCore(this.#options.runtimeDirectory, command, `${operatorName()} (rehearsal)`, id)
     return result.kind === "refused" ? new Refusal(result) : undefined
   }
 }

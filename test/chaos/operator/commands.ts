@@ -16,13 +16,13 @@ const stopTimeout = 60_000
 export const commands: readonly Step[] = [
   atTerminal("move", 2, (agent, scene, random) => {
     const service = pick(random, scene.plan.services).name
-    const target = pick(random, scene.cluster.agentsOf(agent.node.site)).name
-    const words = ["service", "move", service, target, ...pick(random, [[], ["--once"]])]
+    const target = pick(random, scene.cluster.agents).name
+    const words = ["service", "move", service, target, "--yes", ...pick(random, [[], ["--once"]])]
     return typed(scene, random, { agent, words })
   }),
   atTerminal("standby", 2, (agent, scene, random) => {
-    const site = scene.cluster.agentsOf(agent.node.site)
-    const { name } = pick(random, site)
+    const { name, node } = pick(random, scene.cluster.agents)
+    const site = scene.cluster.agentsOf(node.site)
     return {
       ...typed(scene, random, { agent, words: ["node", "standby", name] }),
       async undo() {
@@ -36,7 +36,7 @@ export const commands: readonly Step[] = [
     const scope = pick(random, [[], [pick(random, scene.plan.services).name]])
     return {
       ...typed(scene, random, { agent, words: ["maintenance", "on", ...scope] }),
-      undo: () => scene.operator.followAdvice(scene.cluster.agentsOf(agent.node.site)),
+      undo: () => scene.operator.followAdvice(scene.cluster.agents),
     }
   }),
   atTerminal("stop", 1, (agent, scene, random) => {

@@ -48,7 +48,7 @@ describe("[LC2] without a witness", () => {
 
   it("removes the running owner, and then the running tie-breaker", async () => {
     await started(lab)
-    expect(await on(lab, "a1", "node remove a1 --yes")).toContain("on another node of site a: a2, a3")
+    expect(await on(lab, "a1", "node remove a1 --yes")).toContain("on another node, such as a2, a3")
     expect(await on(lab, "a2", "node remove a1")).toContain("if you are sure, add --yes")
     expect((await lab.statusOf(lab.agent("a1"))).node.standby).toBe(false)
     await on(lab, "a2", "node standby a3")

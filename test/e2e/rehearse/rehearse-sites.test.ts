@@ -19,13 +19,13 @@ describe("at two sites", () => {
   const { run, placement, placed, broken } = operatorOf(lab)
   const usual = ["job n2 -", "ledger n1 -"]
 
-  it("takes all services of the ticket to the other site, and each back to its own node", async () => {
+  it("[O9] takes all services of the ticket to the other site, and each back to its own node", async () => {
     if (lab.owner().node === "s1") await run("s1", "ticket move main north")
     await expect.poll(() => placement("n1"), { timeout }).toHaveLength(2)
     await run("n1", "service move job n2 --once")
     await placed("n1", usual)
-    expect((await run("s1", "rehearse job")).output).toContain("site north holds the ticket of job")
-    const { status, output } = await run("n1", "rehearse job --yes --hold 0")
+    expect(await run("s1", "rehearse")).toEqual(await run("n1", "rehearse"))
+    const { status, output } = await run("s1", "rehearse job --yes --hold 0")
     expect(output).toContain("job: from n2 to site south and back\n  ledger moves along (same ticket)")
     expect(output.match(/(?<=^job: ).*(?=, gap at most)/gm)).toEqual([
       "n2 -> n1",

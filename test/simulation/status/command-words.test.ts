@@ -35,7 +35,7 @@ function explained(world: World, id: number): readonly string[] {
 test("`explain` at a standby site says where the service runs, or that this is not known", () => {
   const world = started()
   expect(explained(world, 3)).toEqual([
-    "ledger runs at site north. Run this command there to see its node.",
+    "ledger runs at site north.",
     "This site is ready to take over ledger.",
   ])
   world.cut("north", "south")

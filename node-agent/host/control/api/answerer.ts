@@ -52,10 +52,11 @@ export function answerersOf(parts: Parts): (from: NodeId) => Answerer {
       const asker = active.current.config.nodes.find(({ id }) => id === from)
       if (asker === undefined) return undefined
       const command = { kind: "ticket-move", ticket, to: asker.site } as const
-      const note = api.noteCommand(`${by} (rehearsal on ${asker.name})`, command)
-      const result = await api.run(command)
-      note(result)
-      return result
+      return api.runAs(command, `${by} (rehearsal on ${asker.name})`)
+    },
+    forwarded: (question) => {
+      const asker = active.current.config.nodes.find(({ id }) => id === from)
+      return api.router.answer(asker?.name ?? `node ${from}`, question)
     },
   })
 }

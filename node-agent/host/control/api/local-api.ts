@@ -2,7 +2,7 @@
  * The local API: HTTP over a Unix socket that only the agent's user can open.
  *
  * `GET /v1/status` returns the newest status with its age, after checking that the real-time process runs.
- * `POST /v1/commands` hands an operator's command to the core and waits for the answer.
+ * `POST /v1/commands` hands an operator's command to the ring in charge and waits for the answer.
  */
 import { chmodSync, existsSync, rmSync } from "node:fs"
 import type { Server, ServerResponse } from "node:http"
@@ -32,10 +32,13 @@ import type { FailedStop } from "../services/replaced/old-services.ts"
 import type { Impairment } from "../services/runners.ts"
 import { parseCommand } from "./command-schema.ts"
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "./instance-requests.ts"
+import { Router } from "./router.ts"
 import type { ActiveVirtualIps } from "./virtual-ips.ts"
 
 /** Names the user who gave a command, percent-encoded. Only used for the history. */
 export const userHeader = "quorumbeat-user"
+/** The id of the node whose ring gets a command, instead of the ring in charge (SPEC O9.6). */
+export const nodeHeader = "quorumbeat-node"
 
 export const apiSocketPath = (runtimeDirectory: string): string => join(runtimeDirectory, "agent.sock")
 
@@ -125,6 +128,17 @@ export class LocalApi {
   /** Reports a request that failed because of an internal error. */
   failed: (reason: string) => void = () => undefined
   #requests = 0
+  #pendingCommands = 0
+  readonly router = new Router({
+    config: () => this.configuration?.config,
+    status: async () => {
+      this.lookAgain()
+      if (this.send !== undefined) await this.#awaitStatus(newStatusTimeout)
+      return this.#status?.status
+    },
+    run: (command, by) => this.runAs(command, by),
+    runOwn: (command, by) => this.#runOwn(command, by),
+  })
 
   constructor(
     command: (request: number, command: OperatorCommand) => void,
@@ -187,6 +201,20 @@ export class LocalApi {
     return this.#run((request) => this.#command(request, command), timeoutFor(command))
   }
 
+  /** Like `run`, for a command that the history lists. */
+  async runAs(command: OperatorCommand, by: string): Promise<CommandResult | undefined> {
+    const note = this.noteCommand(by, command)
+    const result = await this.run(command)
+    note(result)
+    return result
+  }
+
+  async #runOwn(command: OperatorCommand, by: string): Promise<CommandResult | undefined> {
+    const result = await this.runAs(command, by)
+    if (command.kind === "service-cleanup" && result?.kind === "done") this.cleanedUp(command.service)
+    return result
+  }
+
   answered(request: number, result: CommandResult): void {
     this.#waiting.get(request)?.(result)
   }
@@ -203,7 +231,8 @@ export class LocalApi {
     else if (route === "GET /v1/history") await this.#answerHistory(response, query)
     else if (route === "POST /v1/commands") await this.#answerCommand(request, response)
     else if (route === "POST /v1/instances") this.#answerInstance(request, response)
-    else if (route === "POST /v1/blackbox") await this.#answerWith(response, this.#keepRecord)
+    else if (route === "POST /v1/blackbox")
+      await this.#answerWith(response, () => this.#run(this.#keepRecord, commandTimeout))
     else answer(response, 404, { error: "no such resource" })
   }
 
@@ -291,26 +320,24 @@ export class LocalApi {
       answer(response, 400, { error: `the header ${userHeader} is not percent-encoded` })
       return
     }
-    const note = this.noteCommand(by, command)
-    const ask = (number: number): void => this.#command(number, command)
-    const result = await this.#answerWith(response, ask, timeoutFor(command))
-    note(result)
-    if (command.kind === "service-cleanup" && result?.kind === "done") this.cleanedUp(command.service)
+    const node = request.headers[nodeHeader]
+    const routed = { command, by, deadline: performance.now() + timeoutFor(command) }
+    await this.#answerWith(response, () => {
+      if (node === undefined) return this.router.route(routed)
+      const isSelf = Number(node) === this.#status?.status.node.id
+      return isSelf ? this.#runOwn(command, by) : this.router.routeTo(Number(node), routed)
+    })
   }
 
-  async #answerWith(
-    response: ServerResponse,
-    ask: (request: number) => void,
-    timeout = commandTimeout,
-  ): Promise<CommandResult | undefined> {
-    if (this.#waiting.size >= commandsMax) {
-      answer(response, 429, { error: "too many pending commands" })
-      return undefined
-    }
-    const result = await this.#run(ask, timeout)
+  async #answerWith(response: ServerResponse, run: () => Promise<CommandResult | undefined>): Promise<void> {
+    if (this.#pendingCommands >= commandsMax)
+      return answer(response, 429, { error: "too many pending commands" })
+    this.#pendingCommands += 1
+    const result = await run().finally(() => {
+      this.#pendingCommands -= 1
+    })
     if (result === undefined) answer(response, 504, { error: "no answer; the command may still take effect" })
     else answer(response, 200, result)
-    return result
   }
 
   async #run(ask: (request: number) => void, timeout: number): Promise<CommandResult | undefined> {

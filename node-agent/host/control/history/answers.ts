@@ -1,4 +1,5 @@
 /** Answers queries that operators run from other nodes (SPEC LN13). */
+import { deflateSync } from "node:zlib"
 import * as v from "valibot"
 import { parseJson } from "../../../../protocol/json.ts"
 import { type Ticket, ticketName, type WallTime, wallTime } from "../../../../protocol/units.ts"
@@ -9,6 +10,7 @@ import { probeFromHere, probeQuestion } from "../../joining/far-end.ts"
 import { wallNow } from "../../kernel/clock.ts"
 import { conflictsHere } from "../../kernel/machine-addresses.ts"
 import { otherManagers } from "../../kernel/other-managers.ts"
+import { type ForwardingQuestion, forwardingQuestions } from "../api/forwarding.ts"
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "../api/instance-requests.ts"
 import type { StatusAnswer } from "../api/local-api.ts"
 import { placementsIn } from "../api/rehearsal.ts"
@@ -36,6 +38,7 @@ export interface Answerer {
   readonly overview: (answer: StatusAnswer) => ReportedOverview | undefined
   readonly instance: (request: InstanceRequest) => InstanceAnswer
   readonly preflight: (question: PreflightQuestion) => Promise<PreflightAnswer>
+  readonly forwarded: (question: ForwardingQuestion) => Promise<object>
   /** Stops the agent, as SIGTERM does. */
   readonly leave: () => void
   readonly isRehearsing: () => Promise<boolean>
@@ -64,6 +67,9 @@ const questionSchema = v.variant("kind", [
   v.object({ kind: v.literal("ticket"), ticket: v.string() }),
   // This node's status, as a `NodeReport`.
   v.object({ kind: v.literal("status") }),
+  // The whole `StatusAnswer`, compressed, because a command at another site polls it.
+  v.object({ kind: v.literal("packed-status") }),
+  ...forwardingQuestions,
   // For the dashboard of another site, as a `SiteReport`.
   v.object({ kind: v.literal("overview") }),
   // Where the services of this site run. The caller polls, so the status is refreshed more often.
@@ -99,6 +105,9 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   if (question.output.kind === "instance") return asciiJson(answerer.instance(question.output))
   if (question.output.kind === "preflight" || question.output.kind === "disable-unit")
     return asciiJson(await answerer.preflight(question.output))
+  if (question.output.kind === "command-part" || question.output.kind === "command-run")
+    return asciiJson(await answerer.forwarded(question.output))
+  if (question.output.kind === "packed-status") return asciiJson(packed(answerer.status()))
   if (question.output.kind === "leave") return asciiJson(leaveIfIdle(answerer))
   if (question.output.kind === "reach") return asciiJson(await answerer.reaches(question.output.link))
   if (question.output.kind === "ticket") return asciiJson(ticketObstacles(question.output.ticket) ?? starting)
@@ -129,6 +138,12 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   const { since_ms, with_states } = question.output
   if (with_states !== true) return historyText(await historySince(wallTime(since_ms)))
   return historyText(withStatesAt(await historySince(wallTime(0)), since_ms))
+}
+
+function packed(answer: StatusAnswer | undefined): object {
+  return answer === undefined
+    ? starting
+    : { deflated: deflateSync(JSON.stringify(answer)).toString("base64") }
 }
 
 function reportOf({ status, overview }: Answerer): object {

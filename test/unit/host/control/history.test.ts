@@ -121,6 +121,7 @@ describe("[LN13] a question of another node", () => {
     reaches: async () => false,
     status: () => undefined,
     isRehearsing: async () => false,
+    forwarded: async () => ({}),
     returnTicket: async () => undefined,
     instance: () => ({ error: "it has no replica" }),
     overview: () => undefined,
