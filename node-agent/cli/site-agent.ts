@@ -77,6 +77,7 @@ export async function agentsAwaiting(
       warn(`site ${name} cannot be asked; if it waits for ${peer.name}, confirm there too`)
     else sites.push({ ...(await agent.status()), agent })
   }
+  if (sites.length === 1) return [undefined]
   const able = sites.filter(
     ({ status }) => status.rights.voice.held && !status.ring?.members.includes(peer.name),
   )

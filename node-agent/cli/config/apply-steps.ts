@@ -34,8 +34,8 @@ export interface StepOptions {
 }
 
 /**
- * The agent that orders the steps: at the site whose ring changes first (SPEC LC1), or else at the one that has
- * to stop services (SPEC LC8). If that site cannot be asked, the local ring does what it safely can.
+ * The agent that orders the steps: at the site whose ring changes first (SPEC LC1), or else at the one that
+ * has to stop services (SPEC LC8). If that site cannot be asked, the local ring does what it safely can.
  */
 export async function agentForSteps(
   steps: readonly Step[],

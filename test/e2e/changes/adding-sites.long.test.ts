@@ -129,9 +129,9 @@ it("a third site joins beside an agent of 0.2.0, and no service stops for a file
 it("the ticket is extended only with an address and with consent", async () => {
   await refused("a1", "quorumbeat ticket extend main south --yes", "works only in its subnet at north")
   await refused("a1", extend, "this stops web for a few seconds")
-  await refused("b1", `${extend} --yes`, "this site does not hold ticket main")
+  await refused("b1", extend, "this stops web for a few seconds")
   expect(await cluster.activation("a1", "web")).toBe(activation)
-  await must("a1", `${extend} --yes`)
+  await must("b1", `${extend} --yes`)
   await cluster.until("own", "ping -c 1 -W 1 10.98.1.50")
   expect(await must("a1", `${extend} --yes`)).toContain("already has site south")
   expect(await cluster.file("a1")).toContain(comment)

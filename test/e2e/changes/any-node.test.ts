@@ -85,7 +85,7 @@ describe("[O9] at the standby site", () => {
   })
 
   it("a node of the other site is fenced and removed", async () => {
-    await lab.agent("n2").stop()
+    await lab.agent("n2").stop(timeout)
     await expect.poll(async () => (await statusOn("n1")).ring?.members, { timeout }).toEqual(["n1"])
     await expect.poll(async () => (await statusOn("n1")).rights.voice.held, { timeout }).toBe(true)
     await given("fence confirm n2 --yes")

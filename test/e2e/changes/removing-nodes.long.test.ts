@@ -52,14 +52,13 @@ describe("[LC2] two sites", () => {
     starts: false,
   })
 
-  it("a running node of the standby site is removed there, and the service stays as it is", async () => {
+  it("a running node of the standby site is removed from the active one, and the service stays as it is", async () => {
     await started(lab)
     const before = lab.owner()
-    const [staying = "", leaving = ""] = lab.cluster
+    const [, leaving = ""] = lab.cluster
       .agentsOf(lab.otherSite(lab.ownerAgent().node.site))
       .map(({ name }) => name)
-    expect(await remove(lab, before.node, leaving)).toContain("on another node of site")
-    expect(await remove(lab, staying, leaving)).toMatch(/shut down cleanly.*is no longer a node/s)
+    expect(await remove(lab, before.node, leaving)).toMatch(/shut down cleanly.*is no longer a node/s)
     await lab.settled(lab.others(lab.agent(leaving)))
     expect(lab.owner()).toMatchObject({ node: before.node, epoch: before.epoch })
   })
