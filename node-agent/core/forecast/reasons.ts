@@ -1,4 +1,5 @@
 /** Why a failure is not survived, is in doubt, or takes longer: the codes, and the sentence for each. */
+import { leads } from "../../../protocol/public-phrases.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
 import { type Reason, reasonText } from "../service/coordinator/reasons.ts"
 
@@ -67,7 +68,7 @@ export function failoverText(reason: FailoverReason, from: Viewpoint = onThisNod
     case "reported":
       return reason.site === undefined ? reason.text : `at ${reason.site}, ${reason.text}`
     case "site-not-ready":
-      return `site ${reason.site} is not ready: ${reason.text}`
+      return `site ${reason.site} ${leads.notReady}: ${reason.text}`
     case "path-cut":
       return `${reason.text}; ${failoverText(reason.effect, from)}`
     case "at-both-sites": {

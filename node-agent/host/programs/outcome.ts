@@ -1,5 +1,7 @@
 /** The outcome of running a program: it exits, times out or is cancelled. */
+
 import type { ChildProcess } from "node:child_process"
+import { endings } from "../../../protocol/public-phrases.ts"
 import { type Millis, millis } from "../../../protocol/units.ts"
 
 export type Outcome =
@@ -56,7 +58,7 @@ export function statusOf(outcome: Outcome): number {
     case "killed":
       throw new Error(`killed by ${outcome.signal}`)
     case "timed-out":
-      throw new Error("time limit exceeded")
+      throw new Error(endings.overdue)
     case "cancelled":
       throw new Error("cancelled")
     case "not-begun":

@@ -2,8 +2,10 @@
  * One run of a program that changes nothing, such as a monitor. Unlike an operation it needs no record, and
  * its caller does not wait for processes that survive the time limit.
  */
+
 import { spawn } from "node:child_process"
 import type { Readable } from "node:stream"
+import { endings } from "../../../protocol/public-phrases.ts"
 import { feed, type Limits, outcomeOf, statusOf } from "./outcome.ts"
 import type { ProgramOutput } from "./output-file.ts"
 import { endGroup, groupMembers, sendSignal } from "./processes.ts"
@@ -66,7 +68,7 @@ export async function ask(query: Query): Promise<Answer> {
 /** The standard output of a program that has succeeded. Otherwise throws its status and error output. */
 export function outputOf({ status, stdout, stderr }: Answer): string {
   if (status === 0) return stdout
-  throw new Error([`exit status ${status}`, stderr.trim()].filter((part) => part !== "").join(": "))
+  throw new Error([endings.exited(status), stderr.trim()].filter((part) => part !== "").join(": "))
 }
 
 /** Maximum characters kept per stream. The largest outputs are the meta-data of OCF agents. */

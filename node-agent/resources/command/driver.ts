@@ -3,6 +3,7 @@
  * running.
  */
 
+import { endings } from "../../../protocol/public-phrases.ts"
 import { kindOf } from "../kinds.ts"
 import { missingProgram, type ProgramAction, ProgramResource, type Programs } from "../program.ts"
 import { programPointer } from "../program-pointer.ts"
@@ -44,9 +45,9 @@ const notRunningStatus = 7
 function finding(status: number): Finding {
   if (status === 0) return { kind: "running" }
   if (status === notRunningStatus) return { kind: "stopped" }
-  return { kind: "failed", reason: `monitor: exit status ${status}` }
+  return { kind: "failed", reason: `monitor: ${endings.exited(status)}` }
 }
 
 function failure(_action: ProgramAction, status: number): string | undefined {
-  return status === 0 ? undefined : `exit status ${status}`
+  return status === 0 ? undefined : endings.exited(status)
 }

@@ -3,6 +3,7 @@
  * `command`, and one more program that is called with the name of the action and its arguments.
  */
 
+import { endings } from "../../../protocol/public-phrases.ts"
 import { millis } from "../../../protocol/units.ts"
 import { isActivationEpoch } from "../../core/replicated/activation-epoch.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
@@ -61,14 +62,14 @@ export class CommandReplica implements ReplicaResource {
     const { status } = await this.#context
       .ask({ verb: "monitor", program, timeLimit, environment, signal, logged: "all" })
       .catch(failedIn("monitor"))
-    return roles.get(status) ?? { kind: "failed", reason: `exit status ${status}` }
+    return roles.get(status) ?? { kind: "failed", reason: endings.exited(status) }
   }
 
   async follow(primary: Peer | undefined, signal: AbortSignal): Promise<"following" | "diverged"> {
     const status = await this.#context.run(this.#change("follow", primary, signal))
     if (status === 0) return "following"
     if (status === divergedStatus) return "diverged"
-    throw new Error(`exit status ${status}`)
+    throw new Error(endings.exited(status))
   }
 
   rejoin(primary: Peer, signal: AbortSignal, keep: Keep): Promise<void> {
@@ -132,7 +133,7 @@ export class CommandReplica implements ReplicaResource {
     const { status, stdout } = await this.#context
       .ask({ verb, program: [...replica, verb], timeLimit, environment, logged: "stderr" })
       .catch(failedIn(verb))
-    if (status !== 0) throw new Error(`${verb}: exit status ${status}`)
+    if (status !== 0) throw new Error(`${verb}: ${endings.exited(status)}`)
     return stdout
   }
 
@@ -150,7 +151,7 @@ export class CommandReplica implements ReplicaResource {
 
   async #succeed(change: Change): Promise<void> {
     const status = await this.#context.run(change)
-    if (status !== 0) throw new Error(`exit status ${status}`)
+    if (status !== 0) throw new Error(endings.exited(status))
   }
 
   async #readReport(): Promise<Report> {

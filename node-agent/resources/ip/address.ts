@@ -5,6 +5,7 @@
  */
 
 import type { ResourceConfig, VirtualIp } from "../../../protocol/configuration/cluster.ts"
+import { endings } from "../../../protocol/public-phrases.ts"
 import { attempt, reasonOf } from "../../../protocol/result.ts"
 import { type AdjustedInstant, adjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
@@ -306,7 +307,7 @@ export class IpResource implements Resource {
     if (on === undefined) return { cause: "no-interface", detail: this.#noDevice() }
     const unfit = whyUnfit(library, this.config, on)
     if (unfit !== undefined) return { cause: "no-interface", detail: unfit }
-    if (!on.isRunning) return { cause: "no-carrier", detail: `${on.name} has no carrier` }
+    if (!on.isRunning) return { cause: "no-carrier", detail: endings.noCarrier(on.name) }
     return this.#isPreparedOn(on) ? on : (this.#captured(library, on) ?? on)
   }
 
@@ -357,7 +358,7 @@ export class IpResource implements Resource {
     const on = holders.find(({ index }) => index === wanted?.index)
     if (on === undefined || misnamedDevice(this.config, on) !== undefined)
       return `the address is on ${first.name} instead of ${device}`
-    if (!on.isRunning) return `${on.name} has no carrier`
+    if (!on.isRunning) return endings.noCarrier(on.name)
     return portProblem(library, on) ?? this.#context.isolation?.(on)?.detail
   }
 

@@ -7,6 +7,7 @@
  * often wrong.
  */
 
+import { endings } from "../../../protocol/public-phrases.ts"
 import type { Millis, ServiceName } from "../../../protocol/units.ts"
 import type { Tracking } from "../../host/programs/operation.ts"
 import type { CloneInstance, DriverContext, Right } from "../context.ts"
@@ -170,5 +171,5 @@ function failure(action: ProgramAction, status: number): string | undefined {
 
 export function describeStatus(status: number): string {
   const name = statusNames[status]
-  return name === undefined ? `exit status ${status}` : `exit status ${status}, ${name}`
+  return name === undefined ? endings.exited(status) : `${endings.exited(status)}, ${name}`
 }

@@ -2,6 +2,7 @@
  * Runs commands that change the data and may take hours, such as a base backup. Each is a recorded operation,
  * so the next control process kills any leftovers before anything else touches the data (SPEC H6).
  */
+import { endings } from "../../../protocol/public-phrases.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { noTimeLimit } from "../../host/programs/outcome.ts"
 import type { DriverContext } from "../context.ts"
@@ -81,7 +82,7 @@ export class Work {
     } as const
     const failure = await this.#context
       .run({ ...change, environment: { ...environment, LC_ALL: "C" } })
-      .then((status) => (status === 0 ? undefined : `exit status ${status}`), reasonOf)
+      .then((status) => (status === 0 ? undefined : endings.exited(status)), reasonOf)
     this.#notes.set("copy", undefined)
     if (failure !== undefined) throw new CommandFailed(`${what}: ${failure}`, firstError ?? last)
   }

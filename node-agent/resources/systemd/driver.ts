@@ -6,10 +6,12 @@
  * systemd starts the unit, so the unit does not inherit variables. It reads them, including the epoch, from
  * the file `<runtime dir>/<service>.env` with `EnvironmentFile=`.
  */
+
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
+import { endings } from "../../../protocol/public-phrases.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { type AdjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
@@ -136,7 +138,7 @@ export class SystemdResource implements Resource {
     if (main?.ActiveState === "inactive" && !signal.aborted) this.#unmet = await this.#unmetCondition()
     if (finding.kind !== "stopped") throw new Error(this.#unmet ?? finding.reason)
     const reason =
-      status === 0 ? "systemd skipped the unit, or it has exited" : `systemctl: exit status ${status}`
+      status === 0 ? "systemd skipped the unit, or it has exited" : `systemctl: ${endings.exited(status)}`
     throw new Error(this.#unmet ?? reason)
   }
 
@@ -160,7 +162,7 @@ export class SystemdResource implements Resource {
         .run({ ...job, action: "stop" })
         .then(
           (status) =>
-            status === 0 || status === noUnitStatus ? undefined : `systemctl: exit status ${status}`,
+            status === 0 || status === noUnitStatus ? undefined : `systemctl: ${endings.exited(status)}`,
           reasonOf,
         )
       finding = await settled(remains, deadline)

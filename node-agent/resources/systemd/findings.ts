@@ -1,4 +1,5 @@
 /** Decides from the state of its units whether a resource is running (SPEC SU2, SU3). */
+import { endings } from "../../../protocol/public-phrases.ts"
 import type { Finding } from "../resource.ts"
 import { isTarget, type UnitGroup, unitsOf } from "./group.ts"
 import { isGuarded } from "./guards.ts"
@@ -51,7 +52,7 @@ export function remainsOf(group: UnitGroup, processes: Processes): Finding {
   const findings = unitsOf(group).map((unit): Finding => {
     const name = unit === group.main ? "the unit" : unit.Id
     if (!isActive(unit)) return findingOf(unit, name, processes)
-    const but = isInactive(group.main) ? `the unit is ${group.main.ActiveState}, but ` : ""
+    const but = isInactive(group.main) ? `${endings.unitIs(group.main.ActiveState)}, but ` : ""
     return { kind: hasJob(unit) ? "changing" : "failed", reason: `${but}${name} is still active` }
   })
   const first = (kind: Finding["kind"]): Finding | undefined => findings.find((each) => each.kind === kind)
@@ -70,7 +71,7 @@ export function watchedMembers({ main, members }: UnitGroup): readonly Unit[] {
 }
 
 function findingOf(unit: Unit, name: string, processes: Processes): Finding {
-  const state = `${name} is ${unit.ActiveState}`
+  const state = endings.unitIs(unit.ActiveState, name)
   if (isActive(unit))
     return unit.SubState === "exited" && processes.areExpected(unit) && !processes.exist(unit)
       ? { kind: "failed", reason: `${state}, but all its processes have exited` }

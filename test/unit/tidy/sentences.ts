@@ -17,8 +17,7 @@ const exceptions = [
   "protocol/configuration/toml/advice.ts",
   // Marks in stored formats.
   ...inFolder("node-agent", "host/spares/shared-disk", "qnetd/host/corosync-conf"),
-  // These remove secrets from any text.
-  "node-agent/host/control/witness/redaction.ts",
+  // Removes a secret from any text.
   "worker/alert-service/heartbeat.ts",
   // Puts the file name before the `LINE:COLUMN:` of the witness's API.
   "node-agent/cli/alerts/rules-file.ts",

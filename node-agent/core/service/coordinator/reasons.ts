@@ -4,6 +4,7 @@
  * Code decides by `code` and the data, never by a sentence, so a sentence can be reworded here. The
  * exceptions are marked: commands of release 0.2.0 look for those words in the status.
  */
+import { asides, leads } from "../../../../protocol/public-phrases.ts"
 import type { ServiceName, SiteId } from "../../../../protocol/units.ts"
 
 /** The state of a service's placement. Nodes are given by name. */
@@ -80,7 +81,7 @@ const fixedReasons = {
   "configuration-changing": "its configuration is about to change",
   "configuration-spreading": "its configuration has changed, and not all sites have the new version",
   maintenance: "it is in maintenance",
-  manual: "an operator has to start it (mode manual)",
+  manual: `an operator has to start it (${asides.manual})`,
   "stopped-by-operator": "stopped by an operator",
   "no-quorum": "this membership has no quorum",
   "no-ticket": "this site does not hold the ticket",
@@ -137,7 +138,7 @@ export function reasonText(reason: Reason): string {
       return `${reason.sites.join(" or ")} may have newer data; ${acceptLoss}`
     case "no-eligible-node":
     case "conflicting-data":
-      return `no node able to run it${reason.excluded.length === 0 ? "" : ": "}${excludedText(reason.excluded)}`
+      return `${leads.noNode}${reason.excluded.length === 0 ? "" : ": "}${excludedText(reason.excluded)}`
     case "no-successor":
       return excludedText(reason.excluded) || "no other node may run it"
     default:
@@ -186,7 +187,7 @@ function exclusionText(exclusion: Exclusion): string {
     case "rolled-back":
       return `has lost some of its data (it ends at ${exclusion.position}; ${exclusion.source} remembers ${exclusion.mark})`
     case "anti-affinity":
-      return `has ${exclusion.service} (anti-affinity)`
+      return `has ${exclusion.service} (${asides.apart})`
     case "colocation":
       return `does not run ${exclusion.service}`
     case "check-fails":

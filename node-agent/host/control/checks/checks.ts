@@ -4,11 +4,13 @@
  * Each run is an operation, so the next control process finds and kills one that hangs. The records have
  * their own directory, because no service has to wait for that.
  */
+
 import { randomUUID } from "node:crypto"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { isSameData } from "../../../../protocol/canonical.ts"
 import type { CheckConfig, ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
+import { endings } from "../../../../protocol/public-phrases.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
 import { elapsed, millis } from "../../../../protocol/units.ts"
 import { checksOn, noRuns, withRun } from "../../../core/step/check.ts"
@@ -163,8 +165,7 @@ class CheckRunner {
     file.drain()
     this.#mayLinger = outcome.kind === "not-ended"
     if (outcome.kind === "exited" && outcome.status === 0) return undefined
-    const why =
-      outcome.kind === "timed-out" ? `timed out after ${timeout} ms` : `exit status ${statusOf(outcome)}`
+    const why = outcome.kind === "timed-out" ? endings.timedOut(timeout) : endings.exited(statusOf(outcome))
     return this.#lastLine === "" ? why : `${why}: ${this.#lastLine}`
   }
 }

@@ -4,7 +4,9 @@
  * Options go to standard input as `name=value` lines, so no secret appears on a command line. The exit status
  * is the answer. Secrets are removed from the agent's output before it is shown.
  */
+
 import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
+import { endings } from "../../../../protocol/public-phrases.ts"
 import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
 import { readSecret } from "../../files/key.ts"
 import type { Warn } from "../../files/text.ts"
@@ -48,7 +50,7 @@ export async function runFenceAgent(
   const { status, stdout, stderr } = await callAgent(device, options)
   if (status === 0) return ok(action === "status" ? "on" : undefined)
   if (status === offStatus && action === "status") return ok("off")
-  const ending = status === undefined ? "not done" : `exit status ${status}`
+  const ending = status === undefined ? "not done" : endings.exited(status)
   const redacted = shown(stdout + stderr, Object.values(secrets.value))
   return err(`${device.agent} ${action}: ${ending}${redacted === "" ? "" : `: ${redacted}`}`)
 }
@@ -64,7 +66,7 @@ export async function callAgent(
   const lines = Object.entries(options).map(([name, value]) => `${name}=${value}\n`)
   const signal = AbortSignal.timeout(Math.ceil(timeout))
   return await ask({ program, input: lines.join(""), timeLimit: noTimeLimit, signal }).catch((cause) => {
-    const stderr = signal.aborted ? `no answer within ${timeout} ms` : reasonOf(cause)
+    const stderr = signal.aborted ? endings.unanswered(timeout) : reasonOf(cause)
     return { status: undefined, stdout: "", stderr }
   })
 }

@@ -13,6 +13,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import { canonicalJson } from "../../../../protocol/canonical.ts"
 import type { ClusterConfig, FenceDevice } from "../../../../protocol/configuration/cluster.ts"
+import { endings } from "../../../../protocol/public-phrases.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import { type AdjustedInstant, millis, type NodeId, nodeId } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
@@ -209,7 +210,7 @@ async function turnOneOff(device: CheckedDevice, node: NodeId): Promise<Result<u
 async function confirmOff(device: CheckedDevice, node: NodeId): Promise<Result<unknown, string>> {
   const status = await device.run("status", node)
   return status.kind === "ok" && status.value !== "off"
-    ? err(`${device.config.agent} status: still on`)
+    ? err(`${device.config.agent} status: ${endings.stillOn}`)
     : status
 }
 

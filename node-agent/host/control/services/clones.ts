@@ -2,9 +2,11 @@
  * The clones on this node (SPEC S29): services that run on all their nodes at the same time. The core decides
  * whether they should run. This file restarts them after a failure and reports their state to the core.
  */
+
 import { canonicalJson } from "../../../../protocol/canonical.ts"
 import type { CloneConfig, ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
+import { endings } from "../../../../protocol/public-phrases.ts"
 import { after, elapsed, millis, type ServiceName } from "../../../../protocol/units.ts"
 import type { CloneOrder } from "../../../core/step/effects.ts"
 import { neverStarted } from "../../../resources/resource.ts"
@@ -171,7 +173,7 @@ class CloneKeeper {
   async begin(isInterrupted: boolean): Promise<void> {
     if (this.#isEnded) return
     this.#runner = this.#createRunner()
-    const { state, reason = "not running" } = await this.#runner.discover(isInterrupted)
+    const { state, reason = endings.notRunning } = await this.#runner.discover(isInterrupted)
     if (this.#isEnded) return
     if (state === "running") this.#enter("running")
     else if (state === "stopped") this.#enter("stopped", reason)

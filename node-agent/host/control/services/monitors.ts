@@ -5,8 +5,10 @@
  * resource has failed only after `monitor_failures` consecutive failed checks, which are repeated quickly. A
  * resource that is definitely stopped, or that failed because of an obstacle, is reported immediately.
  */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { defaults } from "../../../../protocol/configuration/profiles.ts"
+import { endings } from "../../../../protocol/public-phrases.ts"
 import {
   type AdjustedInstant,
   elapsed,
@@ -216,5 +218,5 @@ function afterInterval(interval: number, check: () => void): () => void {
 
 function reasonOf(finding: Finding): string {
   if (finding.kind === "failed" || finding.kind === "changing") return finding.reason
-  return finding.kind === "stopped" ? "not running" : "running"
+  return finding.kind === "stopped" ? endings.notRunning : "running"
 }

@@ -2,8 +2,10 @@
  * One pointer on this node (SPEC PT). While the service runs here, it is set, checked and repaired. On every
  * node of the service, its access is probed. One verb runs at a time, and no caller ever waits for one.
  */
+
 import { join } from "node:path"
 import type { ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { endings } from "../../../../protocol/public-phrases.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
 import { adjustedInstant, elapsed, type Millis } from "../../../../protocol/units.ts"
 import type { PointerState } from "../../../core/step/pointer.ts"
@@ -257,7 +259,7 @@ export class PointerKeeper {
       await Promise.race([verb(controller.signal), abandoned.promise])
       return undefined
     } catch (cause) {
-      if (!(cause instanceof RetryLater)) return isLate ? `no answer within ${timeLimit} ms` : reasonOf(cause)
+      if (!(cause instanceof RetryLater)) return isLate ? endings.unanswered(timeLimit) : reasonOf(cause)
       const pause = Math.min(cause.after || 0, times.pauseMax)
       this.#pause = { until: clock() + pause, reason: cause.message }
       return cause.message

@@ -6,9 +6,12 @@
  * - A *sentence* comes from the core, which quotes a report only after a colon or in brackets. The rest of
  *   the sentence from there is treated as a report.
  */
+
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { type EventKind, entryOfKind } from "../../../../protocol/events/catalogue.ts"
+import { asides, endings, leads } from "../../../../protocol/public-phrases.ts"
 import type { ReportedEvent } from "../../../../protocol/witness/summaries.ts"
+import { sentenceOf } from "../../../core/replicated/cause.ts"
 import type { Inability } from "../../../core/step/obstacle.ts"
 import type { StatusAnswer } from "../api/local-api.ts"
 
@@ -63,9 +66,14 @@ export function redactedStatus(answer: StatusAnswer, config: ClusterConfig): Sta
   return redacted(answer, "") as StatusAnswer
 }
 
+const commandNames = ["quorumbeat ", "service accept-loss", "fence confirm"]
+
 /** A colon or bracket, except those after which the core continues in its own words. */
-const quotation =
-  /(?<!no node able to run it|is not ready): (?!quorumbeat |service accept-loss|fence confirm)| \((?!anti-affinity\)|mode manual\))/
+const quotation = new RegExp(`(?<!${anyOf(leads)}): (?!${anyOf(commandNames)})| \\((?!${anyOf(asides)}\\))`)
+
+function anyOf(patterns: object): string {
+  return `(?:${Object.values(patterns).join("|")})`
+}
 
 function sentence(text: string, names: ReadonlySet<string>): string {
   const found = quotation.exec(text)
@@ -78,9 +86,16 @@ function sentence(text: string, names: ReadonlySet<string>): string {
 const placeWords = new Set(
   "on pointer start stop monitor promote demote status off reboot systemctl".split(" "),
 )
-/** What follows one of these is output. */
-const outcome =
-  /^(exit status \d{1,3}|(timed out after|no answer within) \d+ ms|time limit exceeded|not running|still on|the unit is (failed|inactive)|found active, nobody here started it|[\w.-]{1,15} has no carrier)\b/
+/** The values are narrow, so that output which imitates an ending discloses little. */
+const endingPatterns: Readonly<Record<keyof typeof endings, string>> = {
+  ...endings,
+  exited: endings.exited("\\d{1,3}"),
+  timedOut: endings.timedOut("\\d+"),
+  unanswered: endings.unanswered("\\d+"),
+  noCarrier: endings.noCarrier("[\\w.-]{1,15}"),
+  unitIs: endings.unitIs("(failed|inactive)"),
+}
+const outcome = new RegExp(`^(${anyOf(endingPatterns)}|${sentenceOf("found-active")})\\b`)
 
 function report(text: string, names: ReadonlySet<string>): string {
   if (text === "") return text
