@@ -2,6 +2,7 @@
  * The one file that takes the project's own texts apart. It reads only forms that can no longer change: the
  * sentences of older agents, and the text fields of stored events, histories and audit logs.
  */
+import type { Remedy } from "./remedy.ts"
 
 /** `service-move web n2`, or `configure: ...`. */
 export function recordedCommand(what: string): { kind: string; subject: string; target: string } {
@@ -74,4 +75,13 @@ export function withNames(text: string, site: string, node: string): string {
     .replace(/\b([Tt])his site\b/g, (_, first) => `${first === "T" ? "Site" : "site"} ${site}`)
     .replace(/\b[Tt]his node\b/g, () => node)
     .replace(/\b(runs?|stops?|stopped|running) here\b/g, (_, verb) => `${verb} at ${site}`)
+}
+
+/** A command ends at punctuation, or at a word with which its sentence goes on. */
+const commands =
+  /(?:quorumbeat|systemctl|journalctl)(?: (?!(?:and|at|here|if|or|to) |there\b)(?:[^\s,;().`]|\.(?=\S))+)+/g
+
+/** For the formats of 0.3.0 that have a remedy without its commands: verdicts, and the notes of replicas. */
+export function remedyIn(fix: string): Remedy {
+  return { fix, commands: fix.match(commands) ?? undefined }
 }

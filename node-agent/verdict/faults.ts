@@ -1,6 +1,8 @@
 /** Faults of the cluster other than services that are not running, with advice for each. */
 
 import type { Destination } from "../../protocol/frames/paths.ts"
+import { remedyIn } from "../../protocol/released-texts.ts"
+import { type Advice, command, fixOf, remedy } from "../../protocol/remedy.ts"
 import { onThisNode, type Viewpoint } from "../../protocol/verdict.ts"
 import { isConfigurationRefused, partsOf, restored } from "../core/quorum/witness-trouble.ts"
 import type { CloneStatus } from "../core/service/clones.ts"
@@ -35,10 +37,15 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
     })),
     ...(keyFile === undefined
       ? []
-      : [problem(`${from.node}'s key rotation is unfinished`, `quorumbeat key rotate-node ${keyFile}`)]),
+      : [
+          problem(
+            `${from.node}'s key rotation is unfinished`,
+            command(`quorumbeat key rotate-node ${keyFile}`),
+          ),
+        ]),
     ...cutPaths(status),
     ...witnessFaults(status, from),
-    ...clock_problems.map((text) => problem(text, "quorumbeat explain clock-rate-off")),
+    ...clock_problems.map((text) => problem(text, command("quorumbeat explain clock-rate-off"))),
     ...file_problems.map((text) => problem(text, "Free some space, or repair the disk.")),
     ...profileFaults(answer),
     ...linkFaults(answer, from),
@@ -67,7 +74,12 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
       ),
     ),
     ...(host.gate.kind === "missing"
-      ? [problem(`the gate is missing, ${gateFaultText(host.gate)}`, "quorumbeat explain gate-missing")]
+      ? [
+          problem(
+            `the gate is missing, ${gateFaultText(host.gate)}`,
+            command("quorumbeat explain gate-missing"),
+          ),
+        ]
       : []),
   ]
 }
@@ -114,20 +126,22 @@ function openChanges({ configuration, node }: Status): readonly Problem[] {
   return [
     problem(
       `a configuration change is unfinished: version ${version} is active, and its last step is version ${unfinished.last_version}${down}`,
-      `The cluster continues as soon as it can. To try now and see what it waits for, run${where}: quorumbeat config resume`,
+      remedy`The cluster continues as soon as it can. To try now and see what it waits for, run${where}: ${command("quorumbeat config resume")}`,
     ),
   ]
 }
 
-function problem(text: string, fix?: string): Problem {
-  return { text, fix }
+function problem(text: string, advice?: Advice): Problem {
+  return { text, ...fixOf(advice) }
 }
 
 function maintenanceIn({ maintenance, services }: Status): readonly Problem[] {
-  if (maintenance) return [problem("the site is in maintenance", "quorumbeat maintenance off")]
+  if (maintenance) return [problem("the site is in maintenance", command("quorumbeat maintenance off"))]
   return services
     .filter((service) => service.maintenance)
-    .map(({ name }) => problem(`service ${name} is in maintenance`, `quorumbeat maintenance off ${name}`))
+    .map(({ name }) =>
+      problem(`service ${name} is in maintenance`, command(`quorumbeat maintenance off ${name}`)),
+    )
 }
 
 function brokenClones({ name, instances }: CloneStatus): readonly Problem[] {
@@ -156,7 +170,13 @@ function instanceFaults({ name, replicas = [] }: Status["services"][number]): re
     notes
       .filter(({ effect, topic }) => effect !== "info" && topic !== primaryDown)
       .map(({ topic, text, fix }) => ({
-        ...problemOf({ code: "replica-note", node, service: name, detail: text, remedy: fix }),
+        ...problemOf({
+          code: "replica-note",
+          node,
+          service: name,
+          detail: text,
+          remedy: fix && remedyIn(fix),
+        }),
         ...(topic === writesMissing && { critical: true as const }),
       })),
   )
@@ -209,7 +229,7 @@ function witnessFaults({ witness, peers, node }: Status, from: Viewpoint): reado
       ? [
           problem(
             `${from.node} cannot open its site's memo, so it does not use the witness's vote`,
-            "quorumbeat explain witness-memo-refused",
+            command("quorumbeat explain witness-memo-refused"),
           ),
         ]
       : []),

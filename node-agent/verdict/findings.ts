@@ -5,6 +5,7 @@
 
 import { defaultPaths } from "../../protocol/default-paths.ts"
 import { datagramBytesMax } from "../../protocol/frames/frame.ts"
+import { type Advice, command, fixOf, remedy } from "../../protocol/remedy.ts"
 import { logAdvice, mtuAdvice, oneWayAdvice, unableAdvice } from "./advice/advice.ts"
 import { named } from "./overview/words.ts"
 import type { Problem } from "./verdict.ts"
@@ -28,7 +29,7 @@ type NodeFault = { readonly node: string } & (
       readonly code: "replica-note"
       readonly service: string
       readonly detail: string
-      readonly remedy: string | undefined
+      readonly remedy: Advice | undefined
     }
 )
 
@@ -39,7 +40,7 @@ type ServiceOutage = { readonly service: string } & (
       readonly state: string
       readonly owner?: string | undefined
       readonly reason: string | undefined
-      readonly remedy?: string | undefined
+      readonly remedy?: Advice | undefined
     }
 )
 
@@ -48,24 +49,26 @@ export function problemOf(finding: ClusterFinding): Problem {
     "node" in finding
       ? faultWords(finding, finding.node)
       : outageWords(finding, `service ${finding.service} is`)
-  return { text, fix, finding }
+  return { text, ...fixOf(fix), finding }
 }
 
-type Words = readonly [text: string, fix: string | undefined]
+type Words = readonly [text: string, fix: Advice | undefined]
 
 function faultWords(fault: NodeFault, node: string): Words {
   switch (fault.code) {
     case "node-absent": {
       // A node that this agent has never heard from may be missing its files.
-      const joining = fault.wasHeard ? "" : " If its join was interrupted, repeat quorumbeat invite and join."
-      const start = `Start ${node} and its agent (systemctl start quorumbeat).${joining}`
-      const outside = `It is heard, but has not joined. If this lasts, run quorumbeat doctor here and on ${node}.`
+      const joining = fault.wasHeard
+        ? ""
+        : remedy` If its join was interrupted, repeat ${command("quorumbeat invite")} and join.`
+      const start = remedy`Start ${node} and its agent (${command("systemctl start quorumbeat")}).${joining}`
+      const outside = remedy`It is heard, but has not joined. If this lasts, run ${command("quorumbeat doctor")} here and on ${node}.`
       return [`node ${node} is ${fault.state}`, fault.state === "down" ? start : outside]
     }
     case "no-uplink":
-      return [`node ${node} cannot reach the witness`, "Run quorumbeat status there."]
+      return [`node ${node} cannot reach the witness`, remedy`Run ${command("quorumbeat status")} there.`]
     case "refused-by-witness":
-      return [`the witness refuses node ${node}`, "Run quorumbeat status there."]
+      return [`the witness refuses node ${node}`, remedy`Run ${command("quorumbeat status")} there.`]
     case "other-ring-key":
       return [
         `node ${node} has a different ring key than ${fault.self}, so each discards the other's datagrams`,
@@ -77,8 +80,8 @@ function faultWords(fault: NodeFault, node: string): Words {
       return [
         `link ${fault.link} to ${node} is down`,
         fault.isSpare
-          ? "Check its cable or disk, and on both nodes: quorumbeat doctor --only spare-links"
-          : "Check its cable, interface and switch, and on both nodes: quorumbeat doctor --only ring-address",
+          ? remedy`Check its cable or disk, and on both nodes: ${command("quorumbeat doctor --only spare-links")}`
+          : remedy`Check its cable, interface and switch, and on both nodes: ${command("quorumbeat doctor --only ring-address")}`,
       ]
     case "drops-large-frames":
       return [
@@ -88,8 +91,7 @@ function faultWords(fault: NodeFault, node: string): Words {
     case "file-differs":
       return [
         `cluster.toml on ${node} differs from the cluster's configuration: ${fault.differences.join("; ")}`,
-        `${fault.isSelf ? "" : `On ${node}: `}quorumbeat config apply ${defaultPaths.config}, ` +
-          `or to discard the edit: quorumbeat config fetch ${defaultPaths.config}`,
+        remedy`${fault.isSelf ? "" : `On ${node}: `}${command(`quorumbeat config apply ${defaultPaths.config}`)}, or to discard the edit: ${command(`quorumbeat config fetch ${defaultPaths.config}`)}`,
       ]
     case "clone-broken": {
       const what = fault.cause === "failed" ? "has failed to stop" : "is not running"
@@ -107,9 +109,12 @@ function faultWords(fault: NodeFault, node: string): Words {
 
 function outageWords(outage: ServiceOutage, subject: string): Words {
   if (outage.code === "down-at-site")
-    return [`${subject} down at site ${outage.site}`, `At site ${outage.site}: quorumbeat status`]
-  const { state, owner, reason, remedy } = outage
-  return [`${subject} ${state}${owner ? ` on ${owner}` : ""}${reason ? `: ${reason}` : ""}`, remedy]
+    return [
+      `${subject} down at site ${outage.site}`,
+      remedy`At site ${outage.site}: ${command("quorumbeat status")}`,
+    ]
+  const { state, owner, reason } = outage
+  return [`${subject} ${state}${owner ? ` on ${owner}` : ""}${reason ? `: ${reason}` : ""}`, outage.remedy]
 }
 
 /** From this number of nodes on, their faults share a line. Outages do so from two services on. */
@@ -126,8 +131,8 @@ export function joinedProblems(problems: readonly Problem[]): readonly Problem[]
     if (first === undefined || same.length < ("node" in first ? joinedNodesMin : 2)) return same
     const names = findings.map((each) => ("node" in each ? each.node : each.service))
     if ("node" in first)
-      return { text: faultWords(first, `{${names.join(", ")}}`)[0], fix: faultWords(first, "NODE")[1] }
+      return { text: faultWords(first, `{${names.join(", ")}}`)[0], ...fixOf(faultWords(first, "NODE")[1]) }
     const [text, fix] = outageWords(first, `${named(names)} are`)
-    return { text, fix }
+    return { text, ...fixOf(fix) }
   })
 }

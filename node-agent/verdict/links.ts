@@ -1,4 +1,5 @@
 import { isSpareText } from "../../protocol/configuration/spare-links.ts"
+import { command, remedy } from "../../protocol/remedy.ts"
 import { onThisNode, type Viewpoint } from "../../protocol/verdict.ts"
 import type { StatusAnswer } from "../host/control/api/local-api.ts"
 import { problemOf } from "./findings.ts"
@@ -14,8 +15,8 @@ export function ringKeyProblem(node: string, from: Viewpoint = onThisNode): Prob
 }
 
 export const spareAdvice = {
-  hangs: "Repair the disk or the path to it. For the kernel's messages: journalctl -k",
-  slow: "Use a faster disk, or raise lease_ms and retransmit_ms, which raises the limit.",
+  hangs: remedy`Repair the disk or the path to it. For the kernel's messages: ${command("journalctl -k")}`,
+  slow: { fix: "Use a faster disk, or raise lease_ms and retransmit_ms, which raises the limit." },
 } as const
 
 export function linkFaults(answer: StatusAnswer, from: Viewpoint = onThisNode): readonly Problem[] {
@@ -35,7 +36,7 @@ export function linkFaults(answer: StatusAnswer, from: Viewpoint = onThisNode): 
         peers.filter(({ site }) => site === name).flatMap((peer) => whyUnheard(answer, peer, from)),
         {
           text: `site ${name} is silent`,
-          fix: `Check its power and the network between the sites: quorumbeat ping ${peers.find(({ site }) => site === name)?.name}`,
+          ...remedy`Check its power and the network between the sites: ${command(`quorumbeat ping ${peers.find(({ site }) => site === name)?.name}`)}`,
         },
       ),
     ),
@@ -85,7 +86,7 @@ function hiddenFaults({ status, host }: StatusAnswer, from: Viewpoint): readonly
       ? []
       : {
           text: `link ${link + 1}, ${address}: ${trouble.text}`,
-          fix: spareAdvice[trouble.kind],
+          ...spareAdvice[trouble.kind],
         },
   )
   return [
@@ -117,11 +118,11 @@ function siteFaults(
         }
       : {
           text: `site ${name} has configuration version ${version}, and ${from.site} has version ${own}`,
-          fix: `Site ${older} gets a change of config apply automatically; to find what blocks it: quorumbeat doctor --only path-mtu. If the file was edited by hand, copy cluster.toml from site ${newer} to its nodes, and restart their agents.`,
+          ...remedy`Site ${older} gets a change of config apply automatically; to find what blocks it: ${command("quorumbeat doctor --only path-mtu")}. If the file was edited by hand, copy cluster.toml from site ${newer} to its nodes, and restart their agents.`,
         }
   const unheard = {
     text: `site ${name} does not hear ${from.site}`,
-    fix: `Check the firewalls and the NAT in that direction. For the cause, run at site ${name}: quorumbeat status`,
+    ...remedy`Check the firewalls and the NAT in that direction. For the cause, run at site ${name}: ${command("quorumbeat status")}`,
   }
   return [
     ...(site.configuration_differs === true ? [differs] : []),

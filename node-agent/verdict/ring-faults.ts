@@ -1,5 +1,6 @@
 /** Nodes that keep breaking the ring, or that are up and cannot join it. */
 
+import { command, remedy } from "../../protocol/remedy.ts"
 import type { FlappingNode } from "../core/ring/trouble-status.ts"
 import type { NodeStatus } from "../core/status.ts"
 import { oneWayAdvice } from "./advice/advice.ts"
@@ -20,7 +21,7 @@ export function flappingFaults(status: NodeStatus): readonly Problem[] {
     const back = held ? ` ${node} rejoins automatically once it answers steadily.` : ""
     return {
       text: `${subject} is flapping${kept}: ${causeOf(status, each)}`,
-      fix: `${check}${back} To measure: quorumbeat ping ${peer}`,
+      ...remedy`${check}${back} To measure: ${command(`quorumbeat ping ${peer}`)}`,
     }
   })
 }
@@ -55,12 +56,12 @@ export function unheardFault(
     case "heard-only-by":
       return {
         text: `node ${name} is up and reaches ${unheard.nodes.join(", ")}, but ${self} does not hear it`,
-        fix: oneWayAdvice(self, name),
+        ...oneWayAdvice(self, name),
       }
     case "does-not-reach":
       return {
         text: `node ${name} is up, but frames between it and ${unheard.nodes.join(", ")} do not arrive`,
-        fix: `To see in which direction, on ${unheard.nodes[0]}: quorumbeat status`,
+        ...remedy`To see in which direction, on ${unheard.nodes[0]}: ${command("quorumbeat status")}`,
       }
   }
 }

@@ -2,17 +2,17 @@
 
 import { lineCharactersMax, linesMax } from "../../protocol/witness/reported-overview.ts"
 import type { ReportedVerdict } from "../../protocol/witness/reported-verdict.ts"
-import type { Verdict } from "./verdict.ts"
+import type { Problem, Verdict } from "./verdict.ts"
 
 export function shortened(verdict: Verdict): ReportedVerdict {
   const { state, not_running, faults, threats, site_loss, next_failure: next, standby_site } = verdict
-  const problems = [...not_running, ...faults, ...threats, ...site_loss].map(({ text, fix }) => ({
-    text: cut(text),
-    fix: wholeOrNone(fix),
+  const problems = [...not_running, ...faults, ...threats, ...site_loss].map((each) => ({
+    text: cut(each.text),
+    ...wholeOrNone(each),
   }))
   return {
     state,
-    problems: firstOf(problems, (text) => ({ text, fix: undefined })),
+    problems: firstOf(problems, (text) => ({ text })),
     next_failure: {
       outcome: next.outcome,
       text: cut(next.text),
@@ -23,8 +23,13 @@ export function shortened(verdict: Verdict): ReportedVerdict {
 }
 
 /** Half of a command is worse than none. */
-export function wholeOrNone(fix: string | undefined): string | undefined {
-  return fix === undefined || fix.length > lineCharactersMax ? undefined : fix
+export function wholeOrNone({
+  fix,
+  commands,
+}: Partial<Problem>): Omit<ReportedVerdict["problems"][number], "text"> {
+  return fix === undefined || fix.length > lineCharactersMax
+    ? {}
+    : { fix, commands: commands?.slice(0, linesMax) }
 }
 
 export function cut(text: string): string {

@@ -2,8 +2,10 @@
 
 import { never } from "../../protocol/assert.ts"
 import type { SiteLossLimit } from "../../protocol/proof-sheet/site-loss.ts"
+import { type Advice, command, fixOf, remedy } from "../../protocol/remedy.ts"
 import type { SiteLoss } from "../core/service/replicas/site-loss.ts"
 import type { NodeStatus, ServiceEntry } from "../core/status.ts"
+import { onlineCommands } from "./advice/advice.ts"
 import type { Problem, Verdict } from "./verdict.ts"
 import { duration, secondText } from "./words.ts"
 
@@ -25,7 +27,7 @@ export function siteLossLines(
     const cost = loss.commits_cross_sites ? [roundTrip] : []
     const fix = loss.synchronous ? remedyFor(service, loss) : undefined
     return [
-      { text: `${name}: ${outcomeOf(loss, stress)}`, fix },
+      { text: `${name}: ${outcomeOf(loss, stress)}`, ...fixOf(fix) },
       ...cost.map((text) => ({ text, fix: undefined })),
     ]
   })
@@ -36,7 +38,7 @@ export function siteLossProblems({ services }: NodeStatus): readonly Problem[] {
   return services.flatMap((service) => {
     const { name, site_loss: loss } = service
     if (loss === undefined || !loss.synchronous || loss.outcome === "survived") return []
-    return [{ text: `service ${name}: site loss ${outcomeOf(loss)}`, fix: remedyFor(service, loss) }]
+    return [{ text: `service ${name}: site loss ${outcomeOf(loss)}`, ...fixOf(remedyFor(service, loss)) }]
   })
 }
 
@@ -58,10 +60,10 @@ export const limitAdvice: Readonly<Record<SiteLossLimit, string>> = {
   "needs-confirmation": "Set proof to gate, watchdog or self-lease",
 }
 
-function remedyFor({ name: service, down, at_holder }: ServiceEntry, loss: SiteLoss): string | undefined {
+function remedyFor({ name: service, down, at_holder }: ServiceEntry, loss: SiteLoss): Advice | undefined {
   if (loss.outcome === "survived") return undefined
   const { cause, about_site: site, about_nodes: nodes = [] } = loss
-  const there = (commands: string): string => `At site ${site}: ${commands}`
+  const there = (commands: Advice): Advice => remedy`At site ${site}: ${commands}`
   switch (cause) {
     case "one-site":
     case "asynchronous":
@@ -79,20 +81,22 @@ function remedyFor({ name: service, down, at_holder }: ServiceEntry, loss: SiteL
     case "primary-unheard":
     case "site-unheard":
     case "no-quorum":
-      return `Check the link between the sites, and run quorumbeat status at site ${site}.`
+      return remedy`Check the link between the sites, and run ${command("quorumbeat status")} at site ${site}.`
     case "maintenance":
-      return there(`quorumbeat maintenance off, or quorumbeat maintenance off ${service}`)
+      return there(
+        remedy`${command("quorumbeat maintenance off")}, or ${command(`quorumbeat maintenance off ${service}`)}`,
+      )
     case "stopped":
-      return there(`quorumbeat service start ${service}`)
+      return there(command(`quorumbeat service start ${service}`))
     case "manual":
-      return there(`quorumbeat service auto ${service}`)
+      return there(command(`quorumbeat service auto ${service}`))
     case "standby":
-      return there(nodes.map((node) => `quorumbeat node online ${node}`).join("; "))
+      return there(onlineCommands(nodes))
     case "unable":
     case "configuration-differs":
     case "witness-unreachable":
     case "witness-unconfirmed":
-      return `Run quorumbeat status at site ${site}.`
+      return remedy`Run ${command("quorumbeat status")} at site ${site}.`
     case "ticket-shared":
       return `Give ${service} its own ticket.`
     case "older-agents":

@@ -1,10 +1,12 @@
 /** Whether the next failure would be survived, from the outlook that the agent computes for each service. */
 
+import { type Advice, fixOf, remedy } from "../../protocol/remedy.ts"
 import type { FailureForecast } from "../../protocol/verdict.ts"
 import { onThisNode, type Viewpoint } from "../../protocol/verdict.ts"
 import { failoverText } from "../core/forecast/reasons.ts"
 import type { Threat } from "../core/outlook.ts"
 import type { StatusAnswer } from "../host/control/api/local-api.ts"
+import { onlineCommands } from "./advice/advice.ts"
 import type { Problem, Verdict } from "./verdict.ts"
 
 type Status = StatusAnswer["status"]
@@ -102,7 +104,7 @@ function linesOf(
   return [...lines.values()].map(({ loss, reason, services, standby, loses_writes }) => ({
     text: `if ${loss} is lost, ${[...services].join(", ")} ${verbFor(services.size, loses_writes)}: ${reason}`,
     // Only an operator ends a standby. Other threats end with the fault behind them, which has its own line.
-    fix: standby && onlineAdvice(status, standby),
+    ...fixOf(standby && onlineAdvice(status, standby)),
   }))
 }
 
@@ -112,8 +114,8 @@ function verbFor(services: number, losesWrites: Threat["loses_writes"]): string 
 }
 
 /** The nodes of one threat are at one site, and only that site accepts the command. */
-function onlineAdvice({ node, peers }: Status, standby: readonly string[]): string {
-  const commands = standby.map((name) => `quorumbeat node online ${name}`).join("; ")
+function onlineAdvice({ node, peers }: Status, standby: readonly string[]): Advice {
+  const commands = onlineCommands(standby)
   const site = peers.find(({ name }) => standby.includes(name))?.site ?? node.site
-  return site === node.site ? commands : `At site ${site}: ${commands}`
+  return site === node.site ? commands : remedy`At site ${site}: ${commands}`
 }

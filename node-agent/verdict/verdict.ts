@@ -4,6 +4,8 @@
  * and the metrics all show the result of `judge`, and derive no verdict of their own.
  */
 
+import { remedyIn } from "../../protocol/released-texts.ts"
+import { type Advice, command, fixOf, type Remedy, remedy } from "../../protocol/remedy.ts"
 import type { Outcome, VerdictSummary } from "../../protocol/verdict.ts"
 import { onThisNode, type Viewpoint } from "../../protocol/verdict.ts"
 import { holdText, type StartHold } from "../core/step/start-hold.ts"
@@ -26,6 +28,7 @@ export interface Problem {
   readonly text: string
   /** A command or other advice; undefined if the text includes it, or the problem clears automatically. */
   readonly fix: string | undefined
+  readonly commands?: Remedy["commands"]
   /** A fault of a running service that pages as critical, such as blocked writes. */
   readonly critical?: true
   /** The problem as data, if displays join it with others of its kind. */
@@ -62,9 +65,8 @@ export interface Verdict extends VerdictSummary {
 /** Age in ms from which the real-time process is considered to hang. A status arrives every second. */
 const ageMax = 5_000
 
-const holdAdvice: Readonly<Record<StartHold["kind"], string>> = {
-  "other-machine":
-    "If this machine is a copy, stop its agent. If the node has moved here permanently: quorumbeat node adopt --yes",
+const holdAdvice: Readonly<Record<StartHold["kind"], Advice>> = {
+  "other-machine": remedy`If this machine is a copy, stop its agent. If the node has moved here permanently: ${command("quorumbeat node adopt --yes")}`,
   "no-ring-address":
     "If this machine is a copy, stop its agent. Otherwise bring up one of the addresses; the agent then continues.",
 }
@@ -76,7 +78,7 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
     const text = `the real-time process has not reported for ${age_ms} ms`
     return {
       ...{ kind: "hangs", state: "hangs", ...nothing },
-      faults: [{ text, fix: "Read journalctl -u quorumbeat, then restart the agent." }],
+      faults: [{ text, ...remedy`Read ${command("journalctl -u quorumbeat")}, then restart the agent.` }],
       next_failure: unknownBecause("the status is out of date"),
       services: status.services.map(({ name }) => ({ name, runs: "unknown" })),
     }
@@ -87,7 +89,7 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
     next_failure: unknownBecause(`services may not run on ${from.node}`),
   })
   if (status.start_hold !== undefined) {
-    const fault = { text: holdText(status.start_hold), fix: holdAdvice[status.start_hold.kind] }
+    const fault = { text: holdText(status.start_hold), ...fixOf(holdAdvice[status.start_hold.kind]) }
     return noRights(fault)
   }
   if (status.membership !== "operational") {
@@ -151,12 +153,16 @@ function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
         holder === undefined && status.sites.filter(({ state }) => state === "silent").length < 2
           ? `no site holds ticket ${ticket}, so its services are not running anywhere`
           : `no site is known to hold ticket ${ticket}, so its services may not be running anywhere`,
-      fix: status.sites.some(({ state }) => state === "silent")
-        ? adviceWhileSilent(status, ticket)
-        : adviceAmongReachable(
-            status,
-            status.services.find((each) => each.ticket === ticket && dataReasons.includes(each.reason_code)),
-          ),
+      ...fixOf(
+        status.sites.some(({ state }) => state === "silent")
+          ? adviceWhileSilent(status, ticket)
+          : adviceAmongReachable(
+              status,
+              status.services.find(
+                (each) => each.ticket === ticket && dataReasons.includes(each.reason_code),
+              ),
+            ),
+      ),
     })),
     ...status.services.flatMap(({ name, at_holder: there }) =>
       there?.state === "down" ? problemOf({ code: "down-at-site", service: name, site: there.site }) : [],
@@ -164,7 +170,12 @@ function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
     ...status.services.flatMap((service) => {
       const down = primaryDownIn(service)
       if (down !== undefined)
-        return [{ text: `service ${service.name} on ${service.owner}: ${down.text}`, fix: down.fix }]
+        return [
+          {
+            text: `service ${service.name} on ${service.owner}: ${down.text}`,
+            ...fixOf(down.fix && remedyIn(down.fix)),
+          },
+        ]
       const outage = outageOf(service)
       return outage === undefined ? [] : problemOf({ ...outage, remedy: remedyFor(service, status) })
     }),
@@ -191,41 +202,41 @@ export function explainsOutage({ not_running }: Verdict, service: string): boole
 /** Why a site does not claim the ticket of a service with replicas. */
 const dataReasons: readonly Service["reason_code"][] = ["data-elsewhere", "newer-data-possible"]
 
-const decision = (service: string): string =>
-  `Choose the last primary, and run at its site: quorumbeat service accept-loss ${service} NODE --yes`
+const decision = (service: string): Advice =>
+  remedy`Choose the last primary, and run at its site: ${command(`quorumbeat service accept-loss ${service} NODE --yes`)}`
 
-function adviceWhileSilent({ services }: StatusAnswer["status"], ticket: string): string {
+function adviceWhileSilent({ services }: StatusAnswer["status"], ticket: string): Advice {
   const lacking = services.find((each) => each.ticket === ticket && each.reason_code === "data-elsewhere")
   return lacking === undefined
     ? "Repair the network between the sites, or their connection to the witness."
-    : `Bring back the site that has all writes of ${lacking.name}. If it is destroyed: quorumbeat service accept-loss ${lacking.name} NODE --yes`
+    : remedy`Bring back the site that has all writes of ${lacking.name}. If it is destroyed: ${command(`quorumbeat service accept-loss ${lacking.name} NODE --yes`)}`
 }
 
 /** For a wait that the network between the sites does not cause. `doubted` waits for proof of its data. */
-function adviceAmongReachable({ witness }: StatusAnswer["status"], doubted: Service | undefined): string {
+function adviceAmongReachable({ witness }: StatusAnswer["status"], doubted: Service | undefined): Advice {
   if (witness.state === "quarantined" || witness.state === "unreachable")
     return "The sites reach each other. First correct the fault of the witness, at each site."
   if (doubted === undefined)
-    return "The sites reach each other. If this persists, run quorumbeat status at the other sites."
-  return `The sites reach each other. If this lasts over a minute and no site reports another fault, too many voters have lost their state. ${decision(doubted.name)}`
+    return remedy`The sites reach each other. If this persists, run ${command("quorumbeat status")} at the other sites.`
+  return remedy`The sites reach each other. If this lasts over a minute and no site reports another fault, too many voters have lost their state. ${decision(doubted.name)}`
 }
 
-function remedyFor(service: Service, status: StatusAnswer["status"]): string | undefined {
+function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | undefined {
   const { name, state, reason_code, failures, unable = [], awaited_sites, needs_decision } = service
   if (needs_decision === true)
-    return `Too many voters have lost their state to tell which node has all writes. ${decision(name)}`
+    return remedy`Too many voters have lost their state to tell which node has all writes. ${decision(name)}`
   if (awaited_sites !== undefined) {
     const silent = awaited_sites.filter(
       (site) => !status.sites.some((each) => each.name === site && each.state === "alive"),
     )
     if (silent.length === 0) return adviceAmongReachable(status, service)
-    return `Bring back ${silent.join(" or ")}, or the link to it. If it is destroyed: quorumbeat service accept-loss ${name} NODE --yes`
+    return remedy`Bring back ${silent.join(" or ")}, or the link to it. If it is destroyed: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
   }
   if (reason_code === "needs-confirmation") {
     const [only, ...others] = service.reason_nodes ?? []
     return only === undefined || others.length > 0
-      ? "Make sure that these nodes are off, then run quorumbeat fence confirm NODE --yes."
-      : `Make sure that ${only} is off, then run quorumbeat fence confirm ${only} --yes.`
+      ? remedy`Make sure that these nodes are off, then run ${command("quorumbeat fence confirm NODE --yes")}.`
+      : remedy`Make sure that ${only} is off, then run ${command(`quorumbeat fence confirm ${only} --yes`)}.`
   }
   if (reason_code === "conflicting-data")
     return "Choose the node whose data to keep. On each other one, stop the agent, empty the data directory, and start the agent."
@@ -239,22 +250,22 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): string | u
   if (forData !== undefined) return forData
   if (state === "starting" || reason_code === "starting") return undefined
   if (failures.length > 0)
-    return `${logAdvice(failures.map(({ node }) => node))} Then run quorumbeat service cleanup ${name}.`
+    return remedy`${logAdvice(failures.map(({ node }) => node))} Then run ${command(`quorumbeat service cleanup ${name}`)}.`
   // The other nodes then report a duplicate, whose advice is to remove the node's own address.
   const obstacle = unable.find(({ cause }) => cause === "own-address") ?? unable[0]
   return obstacle === undefined ? endOfStandby(service) : unableAdvice(obstacle.cause)
 }
 
-function endOfStandby({ excluded }: Service): string | undefined {
+function endOfStandby({ excluded }: Service): Advice | undefined {
   const resting = excluded?.find(({ code }) => code === "standby")
-  return resting && `quorumbeat node online ${resting.node}`
+  return resting && command(`quorumbeat node online ${resting.node}`)
 }
 
 /** A site keeps a ticket for its other services, even without the data of this one (SPEC RS21). */
 function adviceWithoutData(
   { name, ticket, replicas = [] }: Service,
   { node, peers }: StatusAnswer["status"],
-): string | undefined {
+): Advice | undefined {
   const inSync = replicas
     .filter(({ in_sync }) => in_sync)
     .map((each) => ({ ...each, site: peers.find((peer) => peer.name === each.node)?.site ?? node.site }))
@@ -262,8 +273,8 @@ function adviceWithoutData(
   if (present.some(({ site }) => site === node.site)) return undefined
   const holder = [...present, ...inSync].find(({ site }) => site !== node.site)
   if (holder === undefined) return undefined
-  const move = `quorumbeat ticket move ${ticket} ${holder.site}`
+  const move = command(`quorumbeat ticket move ${ticket} ${holder.site}`)
   return holder.role === "away"
-    ? `Bring back ${holder.node}, which has all writes, then run ${move}. If it is destroyed: quorumbeat service accept-loss ${name} NODE --yes`
-    : `${holder.node} has all writes. Move the ticket there, with all its services: ${move}`
+    ? remedy`Bring back ${holder.node}, which has all writes, then run ${move}. If it is destroyed: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
+    : remedy`${holder.node} has all writes. Move the ticket there, with all its services: ${move}`
 }

@@ -22,13 +22,14 @@ const flag = v.optional(v.boolean())
 const answer = v.picklist(answers)
 const ifLost = v.optional(v.object({ answer, text: line }))
 
+const remedy = { fix: optionalLine, commands: v.optional(listOf(line, linesMax)) }
 const severity = v.optional(v.picklist(["outage", "fault", "threat", "limit", "doubt"]))
 const verdict = v.object({
   condition: v.picklist(conditions),
   sentence: line,
   why: optionalLine,
-  fix: optionalLine,
-  problems: listOf(v.object({ text: line, fix: optionalLine, severity }), linesMax),
+  ...remedy,
+  problems: listOf(v.object({ text: line, ...remedy, severity }), linesMax),
   answers: listOf(v.object({ about: line, answer }), linesMax),
   rehearsal: v.optional(v.union([v.pipe(v.number(), v.finite()), v.literal("never")])),
 })

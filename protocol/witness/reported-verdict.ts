@@ -14,7 +14,10 @@ const numbers = listOf(v.number(), entriesMax)
 
 export const reportedVerdictSchema = v.object({
   state: v.picklist(verdictStates),
-  problems: listOf(v.object({ text: line, fix: v.optional(line) }), linesMax),
+  problems: listOf(
+    v.object({ text: line, fix: v.optional(line), commands: v.optional(listOf(line, linesMax)) }),
+    linesMax,
+  ),
   next_failure: v.object({
     outcome,
     text: line,

@@ -2,7 +2,9 @@
  * The cluster data that the pages show. An agent builds it from its status, and the Worker from the witness's
  * state. All times are wall-clock times in ms. What is left out is not known, and is never drawn as good.
  */
+
 import type { Answer, Condition, Loss } from "../../protocol/losses.ts"
+import type { Remedy } from "../../protocol/remedy.ts"
 import type { Outcome, VerdictState } from "../../protocol/verdict.ts"
 
 export type Tone = "good" | "bad" | "between"
@@ -55,6 +57,7 @@ export interface Verdict {
   readonly why?: string | undefined
   /** The remedy for what `sentence` and `why` say. The page sets the commands in it apart. */
   readonly fix?: string | undefined
+  readonly commands?: Remedy["commands"]
   /** Further problems, the most severe first. */
   readonly problems: readonly Problem[]
   /** As in `status --json`. */
@@ -71,6 +74,7 @@ export interface Problem {
   readonly text: string
   /** A command or other remedy. */
   readonly fix: string | undefined
+  readonly commands?: Remedy["commands"]
   /** `outage`: a service does not run. `threat`: the next failure would stop one. The default is `fault`. */
   readonly severity?: "outage" | "fault" | "threat" | "limit" | "doubt"
 }

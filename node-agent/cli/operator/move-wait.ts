@@ -60,7 +60,8 @@ async function awaitMove(before: ServiceEntry, target: string, runtimeDirectory:
     const hasEnded = isAtRest && (hasFailed || now - restsSince > restTime)
     if (hasEnded || now - from > timeout) {
       const where = isRunning ? `runs on ${owner}` : `is ${[state, reason].filter(Boolean).join(": ")}`
-      if (hasFailed) throw new FailedMove(`${name} failed on ${target}, and ${where}. ${logAdvice([target])}`)
+      if (hasFailed)
+        throw new FailedMove(`${name} failed on ${target}, and ${where}. ${logAdvice([target]).fix}`)
       throw failure(`${name} has not moved to ${target} yet, and ${where}; see quorumbeat explain ${name}`)
     }
     await sleep(200)

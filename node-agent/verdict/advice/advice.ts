@@ -1,4 +1,5 @@
 /** Advice for reasons in the status. Separate from `explain.ts`, which loads the whole core. */
+import { command, type Remedy, remedy } from "../../../protocol/remedy.ts"
 import { partsOf } from "../../core/quorum/witness-trouble.ts"
 import { type Explanation, unable } from "./reasons.ts"
 import { claims, refusals, witness } from "./witness-reasons.ts"
@@ -28,15 +29,20 @@ export function unableAdvice(cause: string): string | undefined {
   return Object.hasOwn(reasons, cause) ? reasons[cause]?.advice : undefined
 }
 
-export function mtuAdvice(peer: string): string {
-  return `Raise the MTU of the switch ports and tunnels on this path to at least 1280. To find the largest frame that passes: quorumbeat ping ${peer}`
+export function mtuAdvice(peer: string): Remedy {
+  return remedy`Raise the MTU of the switch ports and tunnels on this path to at least 1280. To find the largest frame that passes: ${command(`quorumbeat ping ${peer}`)}`
 }
 
 /** Where to find out why a service failed on these nodes. */
-export function logAdvice(nodes: readonly string[]): string {
-  return `On ${nodes.join(", ")}, read journalctl -u quorumbeat, and journalctl -u UNIT if the service has a systemd unit.`
+export function logAdvice(nodes: readonly string[]): Remedy {
+  return remedy`On ${nodes.join(", ")}, read ${command("journalctl -u quorumbeat")}, and ${command("journalctl -u UNIT")} if the service has a systemd unit.`
 }
 
-export function oneWayAdvice(listener: string, speaker: string): string {
-  return `Check the firewall of ${listener}, and the route from ${speaker} to it. On ${listener}: quorumbeat doctor`
+export function oneWayAdvice(listener: string, speaker: string): Remedy {
+  return remedy`Check the firewall of ${listener}, and the route from ${speaker} to it. On ${listener}: ${command("quorumbeat doctor")}`
+}
+
+export function onlineCommands(nodes: readonly string[]): Remedy {
+  const commands = nodes.map((node) => `quorumbeat node online ${node}`)
+  return { fix: commands.join("; "), commands }
 }

@@ -51,6 +51,7 @@ export function briefOf(answer: StatusAnswer, verdict: Verdict, from: Viewpoint 
     sentence: sentence(lead.sentence),
     why: (why.length > 0 ? why : [lead.otherwise ?? []].flat()).map(sentence).join(" ") || undefined,
     fix: fix?.fix,
+    commands: fix?.commands,
     problems: problems
       .filter((each) => !about.includes(each) || (each.fix !== undefined && each.fix !== fix?.fix))
       .map((each) => ({ ...each, text: capitalised(each.text, status) })),
@@ -73,7 +74,9 @@ function problemsOf(answer: StatusAnswer, verdict: Verdict, from: Viewpoint): re
   const rated = (severity: NonNullable<Problem["severity"]>, all: readonly (Problem | string)[]) =>
     all.map(
       (each): Problem => ({
-        ...(typeof each === "string" ? { text: each, fix: undefined } : { text: each.text, fix: each.fix }),
+        ...(typeof each === "string"
+          ? { text: each, fix: undefined }
+          : { text: each.text, fix: each.fix, commands: each.commands }),
         severity,
       }),
     )

@@ -52,12 +52,16 @@ function steadyPart({
   ballots,
   ...rest
 }: Overview): ReportedOverview {
-  const { condition, sentence, why, fix, problems, answers, rehearsal } = verdict
-  const listed = problems.map((each) => ({ ...each, text: cut(each.text), fix: wholeOrNone(each.fix) }))
+  const { condition, sentence, why, problems, answers, rehearsal } = verdict
+  const listed = problems.map((each) => ({
+    text: cut(each.text),
+    ...wholeOrNone(each),
+    severity: each.severity,
+  }))
   return {
     verdict: {
-      ...{ condition, sentence: cut(sentence), why: why && cut(why), fix: wholeOrNone(fix), rehearsal },
-      problems: firstOf(listed, (text) => ({ text, fix: undefined })),
+      ...{ condition, sentence: cut(sentence), why: why && cut(why), ...wholeOrNone(verdict), rehearsal },
+      problems: firstOf(listed, (text) => ({ text, severity: undefined })),
       answers: [...answers],
     },
     isNamed: true,

@@ -1,4 +1,5 @@
 /** What the status says about the copies of a service's data (SPEC RS37). */
+import { command, type Remedy, remedy } from "../../../protocol/remedy.ts"
 import type { ReplicaStatus, ReplicationStatus } from "../../core/service/replicas/status.ts"
 
 const flawWords = {
@@ -22,7 +23,7 @@ export const undetectedWords = {
 export function adviceForFlaws(
   name: string,
   { replicas = [], last_primary }: ReplicationStatus,
-): string | undefined {
+): Remedy | undefined {
   const good = replicas.filter(({ in_sync, flaw }) => in_sync && flaw === undefined)
   const isRefused = last_primary !== undefined && replicas.some(({ flaw }) => flaw !== undefined)
   if (!isRefused || good.some(({ role }) => role !== "away")) return undefined
@@ -32,8 +33,10 @@ export function adviceForFlaws(
   const first =
     away.length > 0 ? `Bring back ${away.join(" or ")}.` : "Check that the right disks are mounted."
   const [only, ...more] = replicas.filter(({ role, flaw }) => role !== "away" && flaw !== "no-data")
-  const command = `quorumbeat service accept-loss ${name} ${(more.length === 0 && only?.node) || "NODE"}`
+  const accept = command(
+    `quorumbeat service accept-loss ${name} ${(more.length === 0 && only?.node) || "NODE"}`,
+  )
   return only === undefined
-    ? `${first} If all copies are lost, restore a backup on one node, then run ${command}.`
-    : `${first} To continue without the later writes: ${command}`
+    ? remedy`${first} If all copies are lost, restore a backup on one node, then run ${accept}.`
+    : remedy`${first} To continue without the later writes: ${accept}`
 }

@@ -1,4 +1,5 @@
 /** Faults for copies of a service that should not run, and for changes during maintenance (SPEC S39). */
+import { command, remedy } from "../../../protocol/remedy.ts"
 import type { ServiceFinding } from "../../core/service/strays/findings.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { Problem } from "../verdict.ts"
@@ -11,7 +12,7 @@ export function findingProblems({
   const problems = findings.map((finding) => problemOf(name, finding))
   if (dual_active !== true) return problems
   const text = `service ${name} is active on two nodes (split brain)`
-  return [{ text, fix: "quorumbeat explain dual-active", critical: true }, ...problems]
+  return [{ text, ...command("quorumbeat explain dual-active"), critical: true }, ...problems]
 }
 
 function problemOf(service: string, { node, kind, detail }: ServiceFinding): Problem {
@@ -19,13 +20,13 @@ function problemOf(service: string, { node, kind, detail }: ServiceFinding): Pro
     case "stop-failed":
       return {
         text: `service ${service} failed to stop on ${node}, and may still run there`,
-        fix: `On ${node}, read journalctl -u quorumbeat.`,
+        ...remedy`On ${node}, read ${command("journalctl -u quorumbeat")}.`,
         critical: true,
       }
     case "came-back":
       return {
         text: `service ${service} was active again on ${node} after its stop`,
-        fix: `Find out what starts it there. Then run quorumbeat service cleanup ${service}.`,
+        ...remedy`Find out what starts it there. Then run ${command(`quorumbeat service cleanup ${service}`)}.`,
         critical: true,
       }
     case "active":
@@ -33,7 +34,7 @@ function problemOf(service: string, { node, kind, detail }: ServiceFinding): Pro
     case "unconfirmed":
       return {
         text: `service ${service} may be active on ${node}, where ${detail ?? 'its monitor does not report "not running"'}`,
-        fix: `Make sure that it is stopped on ${node}, and that the monitor checks only the local copy. To accept a remaining process, run quorumbeat service cleanup ${service} there.`,
+        ...remedy`Make sure that it is stopped on ${node}, and that the monitor checks only the local copy. To accept a remaining process, run ${command(`quorumbeat service cleanup ${service}`)} there.`,
       }
     case "not-running":
       return { text: `service ${service} was found stopped or failed on ${node}`, fix: undefined }

@@ -5,6 +5,8 @@ import type { StatusAnswer } from "../../../node-agent/host/control/api/local-ap
 import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
 import { overviewToReport } from "../../../node-agent/verdict/overview/reported.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
+import { remedyIn } from "../../../protocol/released-texts.ts"
+import { command, remedy } from "../../../protocol/remedy.ts"
 import type { DiagramOptions } from "../../../worker/dashboard/diagram/scene.ts"
 import { withCommands } from "../../../worker/dashboard/diagram/verdict.ts"
 import type { Child, Element } from "../../../worker/dashboard/element.ts"
@@ -288,10 +290,16 @@ test.each([
     "quorumbeat node online a; quorumbeat node online b",
     ["quorumbeat node online a", "quorumbeat node online b"],
   ],
-])("sets the commands apart in: %s", (text, commands) => {
+])("sets the commands of an older agent apart in: %s", (text, commands) => {
   expect(
-    withCommands(text)
+    withCommands(remedyIn(text))
       .filter((part) => typeof part === "object")
       .map(textOf),
   ).toEqual(commands)
+})
+
+test("sets apart what a remedy marks as a command, whatever words are in it or around it", () => {
+  const line = "quorumbeat ticket move at there"
+  const parts = withCommands(remedy`If quorumbeat has stopped, run ${command(line)} twice.`)
+  expect(parts.filter((part) => typeof part === "object").map(textOf)).toEqual([line])
 })

@@ -4,15 +4,17 @@
  */
 
 import { answers, type Condition } from "../../../protocol/losses.ts"
+import { remedyIn } from "../../../protocol/released-texts.ts"
+import { command, fixOf, remedy } from "../../../protocol/remedy.ts"
 import type { Problem, ServiceRow, Verdict } from "../../dashboard/overview.ts"
 import { conditionOfState } from "../../dashboard/overview.ts"
 import { agoText, sinceText } from "../../dashboard/words.ts"
 import { enumerated, fromAfar, hasIncident, type Sources } from "./sources.ts"
 import { holdersText } from "./votes.ts"
 
-type Words = Pick<Verdict, "condition" | "sentence" | "why" | "fix" | "problems">
+type Words = Pick<Verdict, "condition" | "sentence" | "why" | "fix" | "commands" | "problems">
 
-const askNode = "On any node: quorumbeat status"
+const askNode = remedy`On any node: ${command("quorumbeat status")}`
 
 export function verdictAtWitness(sources: Sources, services: readonly ServiceRow[]): Verdict {
   const { described, sites, leading } = sources
@@ -55,12 +57,13 @@ function reportedWords(sources: Sources, kind: Verdict["kind"]): Words {
   const { described, leading } = sources
   const [worst, ...others] = leading.map(({ site, overview: { verdict } }): Words => {
     const named = (text: string): string => fromAfar(text, site, sources)
-    const { condition, sentence, why, fix } = verdict
+    const { condition, sentence, why } = verdict
     return {
-      ...{ condition, sentence: named(sentence), why: why && named(why), fix: fix && named(fix) },
+      ...{ condition, sentence: named(sentence), why: why && named(why), ...reportedFix(verdict, named) },
       problems: verdict.problems.map((each) => ({
         ...(each.severity && { severity: each.severity }),
-        ...{ text: named(each.text), fix: each.fix && named(each.fix) },
+        text: named(each.text),
+        ...reportedFix(each, named),
       })),
     }
   })
@@ -68,8 +71,10 @@ function reportedWords(sources: Sources, kind: Verdict["kind"]): Words {
     return wordsOfProblems(conditionOfState[kind], [...reportedProblems(sources), ...absences(sources)])
   if (worst.condition === "healthy" && kind !== "healthy")
     return wordsOfProblems(conditionOfState[kind], [...absences(sources), ...worst.problems])
-  const more = others.flatMap(({ condition, sentence, why, fix, problems }) =>
-    condition === "healthy" ? problems : [{ text: [sentence, why].join(" ").trim(), fix }, ...problems],
+  const more = others.flatMap(({ condition, sentence, why, fix, commands, problems }) =>
+    condition === "healthy"
+      ? problems
+      : [{ text: [sentence, why].join(" ").trim(), fix, commands }, ...problems],
   )
   return {
     ...worst,
@@ -78,7 +83,14 @@ function reportedWords(sources: Sources, kind: Verdict["kind"]): Words {
 }
 
 function reportedProblems({ described }: Sources): readonly Problem[] {
-  return (described.verdict?.problems ?? []).map(({ text, fix }) => ({ text, fix }))
+  return (described.verdict?.problems ?? []).map((each) => ({ text: each.text, ...reportedFix(each) }))
+}
+
+function reportedFix(
+  { fix, commands }: Pick<Words, "fix" | "commands">,
+  named = (text: string) => text,
+): Omit<Problem, "text"> {
+  return commands === undefined ? fixOf(fix && remedyIn(named(fix))) : { fix, commands }
 }
 
 function absences({ sites }: Sources): readonly Problem[] {
@@ -94,7 +106,7 @@ function wordsOfProblems(condition: Condition, [first, ...problems]: readonly Pr
     return { condition, sentence: condition === "healthy" ? "The nodes report no fault." : "", problems }
   // Names keep their case.
   const text = first.text.replace(/^(node|site|service|if|the|no|a) /, (word) => word.replace(/./, capital))
-  return { condition, sentence: `${text}.`, fix: first.fix, problems }
+  return { condition, sentence: `${text}.`, fix: first.fix, commands: first.commands, problems }
 }
 
 const capital = (letter: string): string => letter.toUpperCase()
@@ -108,16 +120,16 @@ function observedWords(sources: Sources, kind: Verdict["kind"], services: readon
         sentence: "The cluster is registered, but no node has reported.",
         problems: [],
       },
-      fix: "Start its agents and check their path to the witness. On a node: quorumbeat doctor",
+      ...remedy`Start its agents and check their path to the witness. On a node: ${command("quorumbeat doctor")}`,
     }
   if (kind === "silent") return silentWords(sources, services)
-  if (kind === "unknown") return { condition: "unknown", ...doubtWords(sources), fix: askNode, problems: [] }
+  if (kind === "unknown") return { condition: "unknown", ...doubtWords(sources), ...askNode, problems: [] }
   const noticed = [...incidents.map(({ title }) => ({ text: title, fix: undefined })), ...absences(sources)]
   if (sources.isCorosync) return corosyncWords(sources, kind, noticed)
   const isBlocked = kind === "service-down" && services.some(({ state }) => state === "blocked")
   const words = wordsOfProblems(isBlocked ? "blocked" : conditionOfState[kind], noticed.slice(0, 1))
   const why = `This is what the witness observes. ${doubtWords(sources).why}`
-  return { ...words, why, fix: words.fix ?? askNode }
+  return { ...words, why, ...(words.fix === undefined && askNode) }
 }
 
 function corosyncWords(sources: Sources, kind: Verdict["kind"], [first]: readonly Problem[]): Words {
@@ -159,7 +171,7 @@ function silentWords(sources: Sources, services: readonly ServiceRow[]): Words {
     condition: "no-contact",
     sentence: `The witness cannot tell whether ${lost.length === 0 ? "the cluster is" : `${names} ${lost.length === 1 ? "is" : "are"}`} running.`,
     why: `No node${where} has reached the witness${since}. From here, a power failure and a lost uplink look the same.`,
-    fix: `Check power and uplinks, then on any node: ${sources.isCorosync ? "corosync-quorumtool -s" : "quorumbeat status"}`,
+    ...remedy`Check power and uplinks, then on any node: ${command(sources.isCorosync ? "corosync-quorumtool -s" : "quorumbeat status")}`,
     problems: reportedProblems(sources),
   }
 }

@@ -1,4 +1,5 @@
 /** The band that says how the cluster is and what to do, and the list of further problems. */
+import type { Remedy } from "../../../protocol/remedy.ts"
 import { type Child, type Element, h } from "../element.ts"
 import { icon } from "../icons.ts"
 import type { Problem, Verdict } from "../overview.ts"
@@ -7,7 +8,7 @@ import { agoText } from "../words.ts"
 import { answerLooks, classes, conditionLooks, type Shown, shown } from "./looks.ts"
 
 export function verdictBand(verdict: Verdict, now: number): Element {
-  const { kind, condition, sentence, why, fix, nextFailure } = verdict
+  const { kind, condition, sentence, why, fix, commands, nextFailure } = verdict
   const { word, look, symbol } = conditionLooks[condition]
   const isLoud = look === "bad" || condition === "at-risk"
   return h(
@@ -23,7 +24,7 @@ export function verdictBand(verdict: Verdict, now: number): Element {
       null,
       h("h1", null, h("span", { role: "status" }, h("b", null, `${word}.`), ` ${sentence}`)),
       why === undefined ? undefined : h("p", { class: "why" }, why),
-      fix === undefined ? undefined : h("p", { class: "fix" }, ...withCommands(fix, "command")),
+      fix === undefined ? undefined : h("p", { class: "fix" }, ...withCommands({ fix, commands }, "command")),
     ),
     outlook(verdict, now),
   )
@@ -46,17 +47,24 @@ function outlook({ answers, rehearsal }: Verdict, now: number): Element {
   )
 }
 
-/** A command ends at punctuation, or at a word with which its sentence goes on. */
-const commands =
-  /((?:quorumbeat|systemctl|journalctl)(?: (?!(?:and|at|here|if|or|to) |there\b)(?:[^\s,;().]|\.(?=\S))+)+)/
-
 /** Sets the commands in a remedy apart, so that they can be selected. */
-export function withCommands(text: string, style?: string): readonly Child[] {
-  const parts = text.replace(/ \((systemctl [^)]*)\)\./, ": $1.").split(commands)
-  return parts.map((part, index) => {
-    if (index % 2 === 1) return h("code", { class: style }, part)
-    return index === parts.length - 1 && part === "." ? undefined : part
-  })
+export function withCommands({ fix, commands = [] }: Remedy, style?: string): readonly Child[] {
+  const [first = "", ...others] = commands
+  const at = first === "" ? -1 : fix.indexOf(first)
+  if (at < 0) return fix === "." ? [] : withCode(fix)
+  const [before, after] = [fix.slice(0, at), fix.slice(at + first.length)]
+  // The box replaces brackets or backticks around the command.
+  const marks = ["()", "``"].includes(`${before.at(-1)}${after.at(0)}`) ? 1 : 0
+  return [
+    ...withCode(before.slice(0, at - marks)),
+    h("code", { class: style }, first),
+    ...withCommands({ fix: after.slice(marks), commands: others }, style),
+  ]
+}
+
+/** The advice of `quorumbeat explain` has its commands and keys in backticks. */
+function withCode(text: string): readonly Child[] {
+  return text.split(/`([^`]+)`/).map((part, index) => (index % 2 === 1 ? h("code", null, part) : part))
 }
 
 /** In the order of the list. */
@@ -76,9 +84,9 @@ export function problemList({ problems }: Verdict): Child {
   const rank = ({ severity = "fault" }: Problem): number => Object.keys(severities).indexOf(severity)
   const items = problems
     .toSorted((a, b) => rank(a) - rank(b))
-    .map(({ text, fix, severity = "fault" }) => {
+    .map(({ text, fix, commands, severity = "fault" }) => {
       const { word, look, symbol } = severities[severity]
-      const remedy = fix === undefined ? undefined : h("small", null, ...withCommands(fix))
+      const remedy = fix === undefined ? undefined : h("small", null, ...withCommands({ fix, commands }))
       return h("li", null, badge(word, look, symbol), h("div", null, text, remedy))
     })
   const folded = items.length > openMax + 1 ? items.splice(openMax) : []

@@ -141,7 +141,7 @@ function sizeFindings(path: ProbedPath): readonly Finding[] {
   const measure = `quorumbeat ping ${peer.name}`
   if (small === 0) return [unknown(silence(path), measure)]
   const found = `${name} answered ${small} of ${sent} small frames, and none of ${datagramBytesMax} bytes`
-  return small < 2 || small < sent ? [unknown(found, measure)] : [fail(found, mtuAdvice(peer.name))]
+  return small < 2 || small < sent ? [unknown(found, measure)] : [fail(found, mtuAdvice(peer.name).fix)]
 }
 
 async function routeFindings(

@@ -37,7 +37,7 @@ export const spareChecks: readonly Check[] = [
 function spareFindings({ host, status }: StatusAnswer): readonly Finding[] {
   return (host.spare_links ?? []).flatMap(({ link, address, reason, trouble }): readonly Finding[] => {
     const where = `link ${link + 1}, ${address}`
-    if (trouble !== undefined) return [fail(`${where}: ${trouble.text}`, spareAdvice[trouble.kind])]
+    if (trouble !== undefined) return [fail(`${where}: ${trouble.text}`, spareAdvice[trouble.kind].fix)]
     if (reason !== "") return [fail(`${where}: ${reason}`, "quorumbeat status --all")]
     const ends = status.peers.flatMap((peer) =>
       peer.links

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest"
 import { type NodeStatus, statusOf } from "../../../../node-agent/core/status.ts"
 import { type Inability, inabilities } from "../../../../node-agent/core/step/obstacle.ts"
 import type { StatusAnswer } from "../../../../node-agent/host/control/api/local-api.ts"
+import { problemOf } from "../../../../node-agent/verdict/findings.ts"
 import { withReasonCodes } from "../../../../node-agent/verdict/older-agents.ts"
 import { judge, reasonsOf as textsOf } from "../../../../node-agent/verdict/verdict.ts"
 import { nodeId, serviceName } from "../../../../protocol/units.ts"
@@ -161,4 +162,13 @@ test.each<[string, StatusAnswer, readonly string[]]>([
   const verdict = judge(answer)
   expect(verdict.kind).toBe(reasons.length === 0 ? "healthy" : "degraded")
   expect(textsOf(verdict)).toEqual(reasons)
+})
+
+test("a remedy lists the commands in its sentence", () => {
+  const commands = ["apply", "fetch"].map((verb) => `quorumbeat config ${verb} /etc/quorumbeat/cluster.toml`)
+  const fix = `On n2: ${commands[0]}, or to discard the edit: ${commands[1]}`
+  expect(problemOf({ code: "file-differs", node: "n2", differences: [], isSelf: false })).toMatchObject({
+    fix,
+    commands,
+  })
 })
