@@ -8,7 +8,7 @@ export function outOfDate({ sites, nodes, services, witness }: Topology, heardAt
   return {
     sites: sites.map(({ name }) => ({ name, state: "unknown", heardAt })),
     nodes: nodes.map((node) => ({
-      ...{ ...node, state: "unknown", isHere: false, needsConfirmation: false },
+      ...{ ...node, state: "unknown", isHere: false, ifStandby: undefined, needsConfirmation: false },
       ...{ toWitness: undefined, ifLost: undefined, remark: undefined },
     })),
     services: services.map(({ controls: _, instances: __, ...service }) => ({

@@ -127,8 +127,10 @@ export interface NodeRow {
   readonly needsConfirmation: boolean
   /** Set with `needsConfirmation`. It differs for each loss of the node. */
   readonly lostIn?: string | undefined
-  /** Whether the page's agent can set it to standby. */
+  /** It is at the site of the page's agent, which can set it to standby. */
   readonly isHere: boolean
+  /** For a node of another site that takes commands from here: what that site says about its standby. */
+  readonly ifStandby?: { readonly confirm: string; readonly isDangerous: boolean } | undefined
   /** The page's agent runs on it. */
   readonly isSelf?: boolean
   /** A few words in its box: `has the vote`. */
@@ -180,11 +182,11 @@ export interface ServiceRow {
   readonly instances?: readonly { readonly node: string; readonly runs: boolean }[]
   /** Left out if this site has no say about the service. */
   readonly controls?: {
-    /** Nodes of this site to which an operator can move the service. */
+    /** Nodes of the ticket's holder to which an operator can move the service. */
     readonly targets: readonly { readonly id: number; readonly name: string }[]
     /** A target is known to be ready for a planned move, even if a failover would need an operator. */
     readonly canSwitchOver?: boolean
-    /** This site holds its ticket. Otherwise it is not started, stopped or moved from here. */
+    /** Its ticket's holder is this site, or takes commands from here. */
     readonly isOurs: boolean
     /** An operator has stopped it. In maintenance it may still be running. */
     readonly isStopped: boolean

@@ -25,6 +25,8 @@ interface Sites {
   readonly status: NodeStatus
   /** The current reports. */
   readonly reports: ReadonlyMap<string, ReportedOverview>
+  /** Of the sites with a current report that take commands from here. */
+  readonly controls: ReadonlyMap<string, SiteReport["controls"]>
   /** The other sites that run services. */
   readonly active: readonly string[]
   readonly hasForecast: boolean
@@ -44,7 +46,8 @@ export function withOtherSites(
   const active = [...new Set(status.services.flatMap(({ active_site }) => active_site ?? []))].filter(
     (site) => site !== status.node.site,
   )
-  const sites = { own, status, reports, active, hasForecast: (status.forecast ?? []).length > 0 }
+  const controls = new Map([...reports.keys()].map((site) => [site, received.get(site)?.controls]))
+  const sites = { own, status, reports, controls, active, hasForecast: (status.forecast ?? []).length > 0 }
   return {
     ...own,
     verdict: verdictAcrossSites(sites),
@@ -62,8 +65,10 @@ export function withOtherSites(
       const atHome = find(reports.get(node.site))
       const readiness = active.includes(node.site) ? undefined : atHome?.ifLost
       const parts = [...forecasts(sites, node.ifLost, (each) => find(each)?.ifLost), readiness]
+      const asked = controls.get(node.site)?.nodes.find(({ name }) => name === node.name)
       return {
         ...node,
+        ...(asked && { ifStandby: { confirm: asked.confirm, isDangerous: asked.isDangerous } }),
         standby: atHome === undefined ? node.standby : atHome.standby === true,
         ifLost: node.state === "up" ? joined(parts) : undefined,
       }
@@ -134,7 +139,13 @@ function joined(parts: readonly (IfLost | undefined)[]): IfLost | undefined {
 /** The titles of the answers once they cover all sites. */
 const widened: Readonly<Record<string, string>> = { "A node here": "A node", "Active site": "A site" }
 
-function verdictAcrossSites({ own: { verdict, services }, reports, active, hasForecast }: Sites): Verdict {
+function verdictAcrossSites({
+  own: { verdict, services },
+  reports,
+  controls,
+  active,
+  hasForecast,
+}: Sites): Verdict {
   const told = active.map((site) => reports.get(site)?.verdict)
   const news = active.flatMap((site, index): readonly Problem[] => {
     const { condition = "healthy", sentence, why } = told[index] ?? {}
@@ -150,17 +161,19 @@ function verdictAcrossSites({ own: { verdict, services }, reports, active, hasFo
     about,
     answer: worstAnswer(same.map(({ answer }) => answer)),
   }))
-  const notes = active.map((site) => {
-    const names = named(services.filter((each) => each.site === site).map(({ name }) => name))
-    const forecast = reports.has(site) ? "" : " or for the full forecast,"
-    return `To move or stop ${names},${forecast} open the dashboard on a node of ${site}.`
-  })
+  const notes = active
+    .filter((site) => controls.get(site) === undefined)
+    .map((site) => {
+      const names = named(services.filter((each) => each.site === site).map(({ name }) => name))
+      const forecast = reports.has(site) ? "" : " or for the full forecast,"
+      return `To move or stop ${names},${forecast} open the dashboard on a node of ${site}.`
+    })
   const rehearsal = verdict.rehearsal ?? (hasForecast || told.length > 1 ? undefined : told[0]?.rehearsal)
   const problems = [...verdict.problems, ...news]
   return { ...verdict, problems, notes, rehearsal, ...(isWhole && { answers }) }
 }
 
-function serviceOf(service: ServiceRow, { own, status, reports }: Sites): ServiceRow {
+function serviceOf(service: ServiceRow, { own, status, reports, controls }: Sites): ServiceRow {
   const rowAt = (site = "") => {
     const rows = site === status.node.site ? own.services : reports.get(site)?.services
     return rows?.find(({ name }) => name === service.name)
@@ -185,16 +198,24 @@ function serviceOf(service: ServiceRow, { own, status, reports }: Sites): Servic
     ...each,
     node: each.node ?? rowAt(each.site)?.successors?.find(({ site }) => site === each.site)?.node,
   }))
-  return { ...row, ...(successors && { successors }) }
+  const offered = [...controls.values()].flatMap((each) => each?.services ?? [])
+  const theirs = service.controls?.isOurs ? undefined : offered.find(({ name }) => name === service.name)
+  return {
+    ...row,
+    ...(successors && { successors }),
+    ...(theirs && { controls: { ...theirs, isOurs: true } }),
+  }
 }
 
 /** Only the holder of a ticket has counted all votes, and only a site itself those for its quorum. */
-function ballotsOf({ own, status, reports }: Sites): readonly Ballot[] {
+function ballotsOf({ own, status, reports, controls }: Sites): readonly Ballot[] {
   const counted = own.ballots.map((ballot) => {
     const { ticket, holder = "" } =
       status.rights.mandates.find((each) => each.ticket === ballot.move?.ticket) ?? {}
     const there = reports.get(holder)?.ballots.find((each) => each.ticket === ticket)
-    return there === undefined ? ballot : { ...ballot, title: there.title, votes: votesIn(there) }
+    const move = controls.get(holder)?.tickets.find((each) => each.ticket === ticket)
+    if (there === undefined) return ballot
+    return { ...ballot, title: there.title, votes: votesIn(there), ...(move && { move }) }
   })
   const quorums = [...reports.values()]
     .flatMap(({ ballots }) => ballots.filter(({ ticket }) => ticket === undefined))

@@ -3,8 +3,10 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { fromElsewhere } from "../../../protocol/verdict.ts"
 import { overviewBytesMax, type ReportedOverview } from "../../../protocol/witness/reported-overview.ts"
+import { standbyQuestion } from "../../../worker/dashboard/diagram/questions.ts"
 import type { IfLost, Overview, ServiceRow } from "../../../worker/dashboard/overview.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import type { SiteReport } from "../../host/control/api/site-report.ts"
 import { cut, firstOf, wholeOrNone } from "../shortened.ts"
 import { overviewOf } from "./overview.ts"
 
@@ -98,5 +100,17 @@ function serviceOf(service: ServiceRow): Service {
     successors: some(successors?.map((each) => ({ ...each, text: cut(each.text) }))),
     replicas: some(replicas.map(({ node, role, inSync }) => ({ node, role, inSync }))),
     instances: some(service.instances),
+  }
+}
+
+/** The buttons that the dashboards of other sites show for this one. The witness gets none. */
+export function controlsOf(overview: Overview): SiteReport["controls"] {
+  const { nodes, services, ballots } = overview
+  return {
+    nodes: nodes.flatMap((node) =>
+      node.isHere ? { name: node.name, ...standbyQuestion(node, overview) } : [],
+    ),
+    services: services.flatMap(({ name, controls }) => (controls?.isOurs ? { name, ...controls } : [])),
+    tickets: ballots.flatMap(({ move }) => (move !== undefined && move.targets.length > 0 ? move : [])),
   }
 }

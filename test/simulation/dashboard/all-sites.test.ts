@@ -1,21 +1,24 @@
 /** With the reports of the other sites, each node draws the same cluster. Without them, nothing is green. */
 
+import * as v from "valibot"
 import { describe, expect, test } from "vitest"
-import { type SiteReport, siteReport } from "../../../node-agent/host/control/api/site-report.ts"
+import {
+  type SiteReport,
+  siteReport,
+  siteReportSchema,
+} from "../../../node-agent/host/control/api/site-report.ts"
 import { reportAgeMax, withOtherSites } from "../../../node-agent/verdict/overview/all-sites.ts"
 import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
-import { overviewToReport } from "../../../node-agent/verdict/overview/reported.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
+import { nodeActions, serviceActions, ticketMoves } from "../../../worker/dashboard/diagram/actions.ts"
 import type { Overview } from "../../../worker/dashboard/overview.ts"
 import { reported } from "./reporting.ts"
 
 type Cluster = ReturnType<typeof reported>
 
 function reportOf(cluster: Cluster, node: number): SiteReport {
-  const answer = cluster.answerOf(node)
-  const overview = overviewToReport(answer, cluster.world.config, 0)
-  if (overview === undefined) throw new Error("the overview is too large")
-  return JSON.parse(JSON.stringify(siteReport(answer, overview)))
+  const report = siteReport(cluster.answerOf(node), cluster.world.config, 0)
+  return v.parse(siteReportSchema, JSON.parse(JSON.stringify(report)))
 }
 
 function seen(cluster: Cluster, node: number, reports: Readonly<Record<string, SiteReport>>): Overview {
@@ -125,5 +128,31 @@ describe("the loss of a node at the standby site", () => {
     cluster.world.powerOff(3)
     cluster.world.run(30_000)
     expect(readiness(cluster, 4)).toBe(after)
+  })
+})
+
+describe("[O9] buttons", () => {
+  const buttons = (shown: Overview) => [
+    ...shown.nodes.toSorted((a, b) => a.id - b.id).flatMap((node) => nodeActions(node, shown)),
+    ...shown.services
+      .map((each) => serviceActions(each, shown))
+      .flatMap(({ first, others }) => [first, ...others]),
+    ...shown.ballots.flatMap((ballot) => ticketMoves(ballot, shown)),
+  ]
+
+  test.each(["two sites", "two tickets", "standby site that is not ready"] as const)(
+    "are the same at both sites: %s",
+    (name) => {
+      const cluster = reported(name, 0)
+      expect(buttons(atSouth(cluster))).toEqual(buttons(atNorth(cluster)))
+      expect(buttons(atSouth(cluster))).toContainEqual(expect.objectContaining({ label: "Stop" }))
+    },
+  )
+
+  test("are left out for a site of an older release", () => {
+    const cluster = reported("two sites", 0)
+    const shown = seen(cluster, 3, { north: { ...reportOf(cluster, 1), controls: undefined } })
+    expect(buttons(shown)).not.toContainEqual(expect.objectContaining({ label: "Stop" }))
+    expect(shown.verdict.notes?.join()).toContain("open the dashboard on a node of north")
   })
 })

@@ -215,10 +215,10 @@ test("asks before an action what it will do, and marks one that stops a service"
       )
   expect(asked("pair", "Put")).toEqual([
     "Put n1 in standby? web moves to n2.",
-    "Put n2 in standby? web then has no node of this site to fail over to.",
+    "Put n2 in standby? web then has no node of its site to fail over to.",
   ])
   expect(asked("pair without its spare", "Put")).toEqual([
-    "! Put n1 in standby? web stops: no other node of this site can run it.",
+    "! Put n1 in standby? web stops: no other node of its site can run it.",
   ])
   expect(asked("maintenance", "Put n1")).toEqual([expect.stringContaining("When maintenance ends, web")])
   expect(asked("maintenance", "Stop web")).toEqual([expect.stringMatching(/^! .*when maintenance ends/)])

@@ -6,12 +6,12 @@ import { moveQuestion, resumeQuestion, standbyQuestion, stopQuestion, ticketQues
 const command = (body: object): Action["request"] => ({ method: "POST", path: "commands", body })
 
 export function nodeActions(node: NodeRow, topology: Topology): readonly Action[] {
-  const { id, name, state, standby, isHere } = node
-  if (!isHere) return []
+  const { id, name, state, standby, isHere, ifStandby } = node
+  if (!isHere && ifStandby === undefined) return []
   if (standby) return [{ label: "Online", about: name, request: command({ kind: "node-online", node: id }) }]
   if (state !== "up") return []
   const request = command({ kind: "node-standby", node: id })
-  return [{ label: "Standby", about: name, request, ...standbyQuestion(node, topology) }]
+  return [{ label: "Standby", about: name, request, ...(ifStandby ?? standbyQuestion(node, topology)) }]
 }
 
 export function confirmOff({ id, name, lostIn }: NodeRow): Action {

@@ -27,7 +27,7 @@ function eviction({ name, controls, successors = [] }: ServiceRow): Effect {
   if (targets.length === 0 && controls?.canSwitchOver !== true) {
     const site = successors.find((each) => each.site !== undefined)?.site
     const unless = site === undefined ? "" : `, unless site ${site} takes over`
-    return { text: `${name} stops${unless}: no other node of this site can run it.`, stops: true }
+    return { text: `${name} stops${unless}: no other node of its site can run it.`, stops: true }
   }
   if (next === undefined && controls?.canSwitchOver === true)
     return { text: `${name} moves to another node.` }
@@ -49,7 +49,7 @@ export function standbyQuestion({ name: node }: NodeRow, { services }: Topology)
     if (!isActive(service)) return []
     if (owner !== node) {
       const isLast = controls?.targets.length === 1 && controls.targets[0]?.name === node
-      return isLast ? [{ text: `${name} then has no node of this site to fail over to.` }] : []
+      return isLast ? [{ text: `${name} then has no node of its site to fail over to.` }] : []
     }
     const effect = eviction(service)
     return [maintenance ? { ...effect, text: `When maintenance ends, ${effect.text}` } : effect]
@@ -77,8 +77,8 @@ export function ticketQuestion(ticket: string, site: string, { sites }: Topology
   const doubt = `Site ${site} is not ${state === "not-ready" ? "" : "known to be "}ready to take over`
   return asked(`Move all services of ticket ${ticket} to site ${site}?`, [
     state === "ready"
-      ? { text: "They stop here first, and then start there." }
-      : { text: `${doubt}: unless the move is refused, they stop here and may stay down.`, stops: true },
+      ? { text: "They stop first, and then start there." }
+      : { text: `${doubt}: unless the move is refused, they stop and may stay down.`, stops: true },
   ])
 }
 

@@ -2,7 +2,6 @@
 import type { NodeConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import { ticketObstacles } from "../../../preview/ticket-move.ts"
-import { overviewToReport } from "../../../verdict/overview/reported.ts"
 import { wallNow } from "../../kernel/clock.ts"
 import type { ActiveConfiguration, Configured } from "../active-configuration.ts"
 import type { Answerer } from "../history/answers.ts"
@@ -13,6 +12,7 @@ import { PreflightAnswers } from "../preflight/questions.ts"
 import type { ServiceRunners } from "../services/runners.ts"
 import type { LocalApi } from "./local-api.ts"
 import { isRehearsing } from "./rehearsal.ts"
+import { siteReport } from "./site-report.ts"
 
 interface Parts {
   readonly setup: Omit<ControlSetup, keyof Configured>
@@ -39,7 +39,7 @@ export function answerersOf(parts: Parts): (from: NodeId) => Answerer {
       api.lookAgain()
       return api.status && api.answerTo(api.status)
     },
-    overview: (answer) => overviewToReport(answer, active.current.config, wallNow()),
+    overview: (answer) => siteReport(answer, active.current.config, wallNow()),
     instance: api.instance,
     preflight: (question) => preflight.answer(from, question, active.current.config, node.id),
     leave: () => {

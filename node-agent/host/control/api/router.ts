@@ -176,7 +176,7 @@ export class Router {
     if (result?.kind === "done") return moved
     return withRemark(
       moved,
-      `site ${target.site} has not confirmed that ${target.name} gets ${command.service}`,
+      `site ${target.site} has not confirmed that ${target.name} gets ${command.service} (${result?.message ?? "no answer"})`,
     )
   }
 }

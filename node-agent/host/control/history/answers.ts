@@ -3,7 +3,6 @@ import { deflateSync } from "node:zlib"
 import * as v from "valibot"
 import { parseJson } from "../../../../protocol/json.ts"
 import { type Ticket, ticketName, type WallTime, wallTime } from "../../../../protocol/units.ts"
-import type { ReportedOverview } from "../../../../protocol/witness/reported-overview.ts"
 import type { CommandResult } from "../../../core/step/effects.ts"
 import { asciiJson } from "../../../core/step/json.ts"
 import { probeFromHere, probeQuestion } from "../../joining/far-end.ts"
@@ -14,7 +13,7 @@ import { type ForwardingQuestion, forwardingQuestions } from "../api/forwarding.
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "../api/instance-requests.ts"
 import type { StatusAnswer } from "../api/local-api.ts"
 import { placementsIn } from "../api/rehearsal.ts"
-import { siteReport } from "../api/site-report.ts"
+import type { SiteReport } from "../api/site-report.ts"
 import { type PreflightAnswer, type PreflightQuestion, preflightQuestions } from "../preflight/questions.ts"
 import { type HistoryEntry, withStatesAt } from "./history.ts"
 
@@ -35,7 +34,7 @@ export interface Answerer {
   /** Undefined before the first status. Also asks for a new one. */
   readonly status: () => StatusAnswer | undefined
   /** Undefined if it is too large. */
-  readonly overview: (answer: StatusAnswer) => ReportedOverview | undefined
+  readonly overview: (answer: StatusAnswer) => SiteReport | undefined
   readonly instance: (request: InstanceRequest) => InstanceAnswer
   readonly preflight: (question: PreflightQuestion) => Promise<PreflightAnswer>
   readonly forwarded: (question: ForwardingQuestion) => Promise<object>
@@ -149,8 +148,7 @@ function packed(answer: StatusAnswer | undefined): object {
 function reportOf({ status, overview }: Answerer): object {
   const answer = status()
   if (answer === undefined) return starting
-  const reported = overview(answer)
-  return reported === undefined ? { error: "the overview is too large" } : siteReport(answer, reported)
+  return overview(answer) ?? { error: "the overview is too large" }
 }
 
 function leaveIfIdle({ status, leave }: Answerer): object {
