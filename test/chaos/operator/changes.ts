@@ -138,7 +138,7 @@ async function writeNext(scene: Scene, agent: Agent, services: readonly ServiceP
   writeFileSync(fileOf(agent), next + services.map(serviceTables).join(""))
 }
 
-/** A change may have to be applied at the site that runs the service, so the nodes take turns. */
+/** A node may not reach the site that runs the service, so the nodes take turns. */
 async function restore(scene: Scene): Promise<void> {
   const { cluster, operator, servicePlans } = scene
   await operator.followAdvice(cluster.agents)

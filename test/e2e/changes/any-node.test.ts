@@ -5,6 +5,9 @@ import { join } from "node:path"
 import { beforeEach, describe, expect, it } from "vitest"
 import { quickSites, timeout, twoByTwo, useLab } from "../lab.ts"
 import { flag, operatorOf } from "../rehearse/operator.ts"
+import { useRelease } from "../upgrades/release.ts"
+
+const released = useRelease("0.3.0")
 
 describe("[O9] at the standby site", () => {
   const lab = useLab({
@@ -93,5 +96,31 @@ describe("[O9] at the standby site", () => {
     await lab.restore()
     expect(await given("node remove n2 --yes")).toContain("n2 is no longer a node")
     expect((await statusOn("s2")).peers.map(({ name }) => name)).toEqual(["n1", "s1"])
+  })
+})
+
+describe("[O9] beside a site of 0.3.0", () => {
+  const sites = [
+    { name: "north", nodes: ["n1"] },
+    { name: "south", nodes: ["s1"] },
+  ]
+  const lab = useLab({ name: "any-node-older", sites, hasWitness: true, timings: quickSites, starts: false })
+  const { run } = operatorOf(lab)
+
+  it("a command for that site fails, and says why", async () => {
+    lab.agent("n1").install(released)
+    for (const agent of lab.cluster.agents) agent.start()
+    await lab.settled()
+    if (lab.owner().node === "s1") await run("s1", "ticket move main north")
+    await lab.statusWhen(
+      lab.agent("s1"),
+      "the service at north",
+      ({ services }) => services[0]?.active_site === "north",
+    )
+    for (const line of ["service stop ledger", "node standby n1", "rehearse ledger"])
+      expect(await run("s1", line)).toEqual({
+        status: 1,
+        output: expect.stringContaining("site north, which runs a release before 0.4.0: run it on n1"),
+      })
   })
 })

@@ -10,7 +10,7 @@ import type { Instant, NodeId, ServiceName, SiteId, Ticket } from "../../../../p
 import { isInMaintenance } from "../../replicated/apply.ts"
 import type { OperatorCommand } from "../../step/events.ts"
 import { nameOf } from "../../step/step.ts"
-import { abilityAt, siteOf } from "../../ticket/in-sync-sites.ts"
+import { abilityAt, isWithoutTicket, siteOf } from "../../ticket/in-sync-sites.ts"
 import { takeoverAt } from "../../ticket/reports/standby-reports.ts"
 import {
   candidacyOf,
@@ -88,6 +88,9 @@ export function obstacleOnNode(
   const candidacy = candidacyOf(node, name, now)
   if (candidacy === undefined || candidacy.record.assignment?.owner === to) return undefined
   const obstacle = obstacleOf(node, { ...candidacy, view: withExpectedObstacles(candidacy.view) }, to)
+  // A replica's data is judged only once the ticket is here (SPEC O9.5).
+  const isEarly = obstacle?.code === "awaiting-sites" || obstacle?.code === "position-unknown"
+  if (isEarly && isWithoutTicket(node, candidacy.service)) return undefined
   return obstacle && excludedText([{ node: nameOf(node, to), ...obstacle }])
 }
 

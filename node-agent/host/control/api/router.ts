@@ -192,5 +192,7 @@ function lacksQuorum(result: CommandResult | undefined): boolean {
 
 function withRemark(result: CommandResult, remark: string): CommandResult {
   const message = `${result.message}; ${remark}`
-  return result.kind === "done" ? { kind: "done", message } : { ...result, message }
+  return result.kind === "done"
+    ? { kind: "done", message, remarks: [...(result.remarks ?? []), remark] }
+    : { ...result, message }
 }
