@@ -147,7 +147,7 @@ describe("two tickets", () => {
     }
     const move = () => command(from, "ticket", "move", "of-south", to)
     const maintain = async (setting: "on" | "off") => {
-      await command(to, "maintenance", setting, second)
+      await command(to, "maintenance", setting)
       for (const agent of lab.cluster.agentsOf(to))
         await lab.statusWhen(agent, `maintenance is ${setting}`, ({ services }) =>
           services.some(({ name, maintenance }) => name === second && maintenance === (setting === "on")),
@@ -155,7 +155,7 @@ describe("two tickets", () => {
     }
     // [O7] Only the other site knows that it would not start the service.
     await maintain("on")
-    await expect(move()).rejects.toThrow(`${second} is in maintenance at site ${to}`)
+    await expect(move()).rejects.toThrow(`site ${to} is in maintenance`)
     await expectUnmoved(before)
     await maintain("off")
     const ordered = now()

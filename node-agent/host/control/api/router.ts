@@ -70,6 +70,9 @@ export class Router {
       const site = named ?? siteInCharge(status, config, command) ?? status.node.site
       if (command.kind === "service-cleanup") return this.#cleanUp(request, status, site)
       const outcome = await this.#atSite(request, status, site, { ifInCharge: true })
+      const mayLift = outcome?.kind === "done" || outcome?.reason === "older-agent"
+      if (mayLift && site !== status.node.site && liftsOrderIn(status, command))
+        return this.#liftHere(request, outcome)
       if (outcome?.kind === "done") return this.#withPreference(request, status, site, outcome)
       if (outcome?.site === undefined) return outcome
       if (performance.now() > request.deadline - orderTime) return refused("not-here", outcome.message)
@@ -161,6 +164,14 @@ export class Router {
     return results.find((each) => each.result?.kind === "done" && !each.result.isUnchanged)?.result ?? result
   }
 
+  /** Older agents do not spread orders. One that stayed here would keep this site from taking over. */
+  async #liftHere({ command, by }: Request, atHolder: CommandResult): Promise<CommandResult> {
+    const status = await this.#local.status()
+    if (status === undefined || !liftsOrderIn(status, command)) return atHolder
+    const isLifted = (await this.#local.runOwn(command, by))?.kind === "done"
+    return withRemark(atHolder, `site ${status.node.site} has ${isLifted ? "" : "not "}lifted its own order`)
+  }
+
   /** The holder turns a move to another site into a ticket move. The node is chosen by that site's ring. */
   async #withPreference(
     request: Request,
@@ -184,6 +195,13 @@ export class Router {
 interface How {
   /** The receiver refuses with `not-here` if it knows that another site is in charge. */
   readonly ifInCharge: boolean
+}
+
+function liftsOrderIn({ services, maintenance }: NodeStatus, command: OperatorCommand): boolean {
+  const service = services.find(({ name }) => "service" in command && name === command.service)
+  if (command.kind === "service-start") return service?.reason_code === "stopped-by-operator"
+  if (command.kind === "service-automatic") return service?.mode === "manual"
+  return command.kind === "maintenance-off" && service?.maintenance === true && !maintenance
 }
 
 function lacksQuorum(result: CommandResult | undefined): boolean {
