@@ -72,18 +72,18 @@ export class Watched extends World {
         const more = Math.round(until - Math.max(free, this.now))
         this.broken.push(`t=${this.now.toFixed(0)} n${host.id} relies on ${name} ${more} ms beyond its entry`)
       }
-      const voice = this.arbiter.leases[`voice:${host.site}`]?.grant?.holder
-      if (view?.voice.deadline !== undefined && voice?.kind === "view" && sameRing(voice.ring, view.ring))
-        relied(`voice:${host.site}`, trueTime(host, view.voice.deadline), true)
+      if (view?.voice.deadline !== undefined) {
+        const name = `voice:${host.site}` as const
+        const voice = this.arbiter.leases[name]?.grant?.holder
+        if (voice?.kind === "view" && sameRing(voice.ring, view.ring))
+          relied(name, trueTime(host, view.voice.deadline), true)
+      }
       for (const { ticket, votes } of tickets?.values() ?? []) {
         const vote = votes.get("@witness")
-        const holder = this.arbiter.leases[`mandate:${ticket}`]?.grant?.holder
         if (vote === undefined || vote.epoch <= this.#released) continue
-        relied(
-          `mandate:${ticket}`,
-          trueTime(host, vote.until),
-          holder?.kind === "site" && holder.site === host.site,
-        )
+        const name = `mandate:${ticket}` as const
+        const holder = this.arbiter.leases[name]?.grant?.holder
+        relied(name, trueTime(host, vote.until), holder?.kind === "site" && holder.site === host.site)
       }
     }
   }
