@@ -3,10 +3,10 @@ import { expect, test } from "vitest"
 import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { nodeActions } from "../../../worker/dashboard/diagram/actions.ts"
-import { played, type SceneName } from "./scenes.ts"
+import { played, type SceneName, seen } from "./scenes.ts"
 
 function shown(name: SceneName) {
-  const { answer, config } = played(name)
+  const { answer, config } = seen(name)
   return overviewOf(answer, config, 0)
 }
 

@@ -13,17 +13,14 @@ import type { Child, Element } from "../../../worker/dashboard/element.ts"
 import { stalePage } from "../../../worker/dashboard/out-of-date.ts"
 import { draw } from "../../../worker/dashboard/pages/index.ts"
 import { overview } from "../../../worker/dashboard/pages/overview.ts"
-import { played, type SceneName, scenes } from "./scenes.ts"
-
-const results = new Map<SceneName, ReturnType<typeof played>>()
+import { type SceneName, sceneNames, seen } from "./scenes.ts"
 
 function shown(
   name: SceneName,
   changed = (answer: StatusAnswer) => answer,
   more: Partial<DiagramOptions> = {},
 ) {
-  const result = results.get(name) ?? played(name)
-  results.set(name, result)
+  const result = seen(name)
   const answer = changed(result.answer)
   const model = overviewOf(answer, result.config, 0)
   const page = overview(model, { now: 0, canOperate: true, ...more })
@@ -51,7 +48,7 @@ const onWitness = "At risk. Everything runs, but only on the witness\u2019s vote
 const survives = "Healthy. Everything runs, and would survive the next failure."
 
 /** The headline, and the answers in their order. */
-const expected: Readonly<Record<SceneName, readonly [string, string]>> = {
+const headlines: Partial<Record<SceneName, readonly [string, string]>> = {
   pair: [survives, "yes yes yes"],
   "pair without its spare": [onWitness, "no no"],
   "pair without the witness": [
@@ -87,16 +84,31 @@ const expected: Readonly<Record<SceneName, readonly [string, string]>> = {
   "five sites": ["Degraded. Site west is silent, but everything runs.", "yes yes yes"],
 }
 
+test.each(Object.entries(headlines))("%s: the headline is %j", (name, expected) => {
+  const { page, model } = shown(name as SceneName)
+  const answers = model.verdict.answers.map(({ answer }) => answer)
+  expect([textOf(all(page, ({ tag }) => tag === "h1")[0]), answers.join(" ")]).toEqual(expected)
+})
+
+test.each<[SceneName, RegExp]>([
+  ["successor fails a preferred check", /check proxy fails on n2: it fails.*check proxy passes on 1 of 2/i],
+  ["successor fails a required check", /check proxy fails on n2: it fails.*check proxy passes on 1 of 2/i],
+  ["successor unsure of the witness", /if n1 is lost.*the path to the witness has not been confirmed/i],
+  ["ready standby site", /Everything runs at north\. This site is ready to take over\./],
+  ["standby site of one node in standby", /not ready to take over api: n2 is in standby/i],
+  ["stopped at the other site", /stopped by an operator at site north/i],
+  ["down at the other site", /service api is down at site north/i],
+])("%s: the page says %s", (name, words) => expect(textOf(shown(name).page)).toMatch(words))
+
 const outcomeOf: Readonly<Record<string, string>> = {
   ...{ yes: "survived", unknown: "unknown" },
   ...{ no: "not-survived", partly: "not-survived", "not-covered": "not-survived" },
 }
 
-describe.each(Object.keys(scenes) as SceneName[])("%s", (name) => {
+describe.each(sceneNames)("%s", (name) => {
   test("has the verdict and the answers of the status", () => {
     const { page, model, verdict } = shown(name)
     const answers = model.verdict.answers.map(({ answer }) => answer)
-    expect([textOf(all(page, ({ tag }) => tag === "h1")[0]), answers.join(" ")]).toEqual(expected[name])
     expect(having(page, "data-verdict")[0]?.attributes).toMatchObject({
       "data-verdict": verdict.state,
       "data-next-failure": verdict.next_failure.outcome,
@@ -229,7 +241,7 @@ test("says that a service in maintenance may have failed", () => {
 })
 
 test("names the node in what it reports to the witness", () => {
-  const { answer, config } = played("pair without the witness")
+  const { answer, config } = seen("pair without the witness")
   expect(overviewToReport(answer, config, 0)?.verdict.why).toContain("Node n1 cannot reach the witness")
 })
 

@@ -1,18 +1,16 @@
 /** A marker in the output of each kind of program is followed through real cores, at two sites, into the posts. */
 
 import { expect, it } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import type { NodeEvent } from "../../../node-agent/core/step/events.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { redactedEvent, redactedStatus } from "../../../node-agent/host/control/witness/redaction.ts"
 import { disclosed } from "../../../node-agent/host/control/witness/with-verdict.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
 import { serviceName, wallTime } from "../../../protocol/units.ts"
 import { calmRing, calmVotes } from "../../support/calm.ts"
 import { accepted, parse, sitesOf, witness } from "../../support/config-builder.ts"
 import { selfLease } from "../../support/layouts.ts"
+import { answerWith, statusAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 
 const run = ["/bin/true"]
@@ -93,8 +91,8 @@ it.each(Object.entries(events))("[W27] %s: its text stays on the nodes", (name, 
     world.run(wait)
     for (const [id, host] of world.hosts) {
       if (host.node === undefined) continue
-      const status = statusOf(world.core(id), localTime(host, world.now))
-      const answer = { age_ms: 0, status, host: { gate: { kind: "none" } } } as unknown as StatusAnswer
+      const status = statusAt(world, id)
+      const answer = answerWith(status)
       const redacted = redactedStatus(answer, config)
       expect(judge(redacted).state).toBe(judge(answer).state)
       expect(judge(redacted).next_failure.outcome).toBe(judge(answer).next_failure.outcome)

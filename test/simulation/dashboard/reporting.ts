@@ -1,11 +1,9 @@
 /** Gives the posts of a simulated cluster their verdicts, as its agents would, and shows them to a witness. */
 
 import { expect } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { redactedStatus } from "../../../node-agent/host/control/witness/redaction.ts"
 import { withOverview, withVerdict } from "../../../node-agent/host/control/witness/with-verdict.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
 import { overviewToReport } from "../../../node-agent/verdict/overview/reported.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
@@ -19,6 +17,7 @@ import { describeForPages } from "../../../worker/cluster/overview.ts"
 import { newRecord } from "../../../worker/cluster/record.ts"
 import { checkSilence, emptyWatch, fingerprintOf, noteSummary } from "../../../worker/cluster/watch/sites.ts"
 import type { Overview } from "../../../worker/dashboard/overview.ts"
+import { answerAt } from "../world/status.ts"
 import type { World } from "../world/world.ts"
 import { played, type SceneName } from "./scenes.ts"
 
@@ -49,8 +48,7 @@ class Reporting {
   }
 
   answerOf(node: number): StatusAnswer {
-    const status = statusOf(this.world.core(node), localTime(this.world.host(node), this.world.now))
-    return { age_ms: 0, status, host: { gate: { kind: "none" } } } as unknown as StatusAnswer
+    return answerAt(this.world, node)
   }
 
   described(): Described {

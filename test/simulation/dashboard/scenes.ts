@@ -1,7 +1,5 @@
-/** Simulated clusters in each state that the overview has to show. */
-import { statusOf } from "../../../node-agent/core/status.ts"
+import { updateHealth } from "../../../node-agent/core/step/step.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { calmRing, calmVotes } from "../../support/calm.ts"
@@ -14,7 +12,8 @@ import {
   sitesOf,
   witness,
 } from "../../support/config-builder.ts"
-import { selfLease } from "../../support/layouts.ts"
+import { ipService, selfLease } from "../../support/layouts.ts"
+import { answerWith, statusAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 
 const address = (last: number) => ({ kind: "ip", name: `ip${last}`, address: `10.9.0.${last}/24` })
@@ -40,12 +39,23 @@ const twoTickets = {
   ],
   service: [{ ...web, ticket: "shop" }, api({ ticket: "office" })],
 }
+const nginx = { kind: "systemd", name: "unit", unit: "nginx.service" }
+const webServer = service("web", { proof: "gate", resource: [...ipService.resource, nginx] })
+const nginxPair = { ...pair, service: [webServer] }
+const nginxSites = { ...twoSites, service: [webServer] }
+const apiPair = { ...pair, service: [api()] }
+const apiTrio = { ...trio, service: [api()] }
+const apiSites = { ...twoSites, service: [api()] }
+const database = { ...pair, service: [db()] }
+const singles = sitesOf({ north: 1, south: 1 })
 
 interface Scene {
   readonly file: Plain
   /** Done once everything runs. */
   readonly done?: (world: World) => void
-  /** The node that is asked. */
+  /** Time in ms from then until the status is read. The default lets the cluster settle. */
+  readonly wait?: number
+  /** The node that is asked, and the age of its status. */
   readonly at?: number
   readonly age?: number
 }
@@ -59,12 +69,40 @@ const standby =
   (world: World) => {
     for (const id of ids) world.command(id, { kind: "node-standby", node: nodeId(id) })
   }
+const cutWan = (world: World) => world.cut("north", "south")
+const stopApi = (world: World) => world.command(1, { kind: "service-stop", service: serviceName("api") })
+const loseNorthAndWitness = (world: World): void => {
+  world.witness.up = false
+  world.powerOff(1, 2)
+}
+const failingCheck = (key: "prefer" | "require"): Scene => ({
+  file: {
+    ...pair,
+    check: [{ name: "proxy", run: ["/usr/bin/check"] }],
+    service: [api({ [key]: ["proxy"] })],
+  },
+  done: (world) => world.services.checks.troubles.set("2:proxy", "fails"),
+  wait: 30_000,
+})
 
-export const scenes = {
+const scenes = {
   pair: { file: pair },
   "pair without its spare": { file: pair, done: (world) => world.powerOff(2) },
   "pair without the witness": { file: pair, done: withoutWitness },
   "pair with a hung agent": { file: pair, age: 9_000 },
+  "pair with nginx": { file: nginxPair },
+  "pair without its owner": { file: nginxPair, done: (world) => world.powerOff(1), at: 2 },
+  "successor in standby": { file: nginxPair, done: standby(2) },
+  "successor fails a preferred check": failingCheck("prefer"),
+  "successor fails a required check": failingCheck("require"),
+  "successor unsure of the witness": {
+    file: apiPair,
+    done: (world) => updateHealth(world.core(2), { uplink: "unknown" }),
+    wait: 0,
+    at: 2,
+  },
+  database: { file: database },
+  "database without its replica": { file: database, done: (world) => world.powerOff(2) },
   blocked: {
     file: {
       ...pair,
@@ -84,7 +122,17 @@ export const scenes = {
   },
   stopped: {
     file: trio,
-    done: (world) => world.command(1, { kind: "service-stop", service: serviceName("api") }),
+    done: stopApi,
+  },
+  "all stopped": { file: apiTrio, done: stopApi },
+  "down in maintenance": {
+    file: apiTrio,
+    done: (world) => {
+      world.command(1, { kind: "maintenance-on", service: undefined })
+      world.run(1_000)
+      world.powerOff(1)
+    },
+    at: 2,
   },
   clones: { file: { ...trio, service: [service("proxy", { clone: true }), web] } },
   "32 services": { file: { ...pair, service: many } },
@@ -100,12 +148,20 @@ export const scenes = {
     done: (world) => [withoutWitness(world), world.powerOff(1, 2)],
     at: 3,
   },
-  "WAN cut": { file: twoSites, done: (world) => world.cut("north", "south") },
+  "WAN cut": { file: twoSites, done: cutWan },
   "WAN cut, seen from the standby site": {
     file: twoSites,
-    done: (world) => world.cut("north", "south"),
+    done: cutWan,
     at: 3,
   },
+  "WAN cut, seen from a node that does not post": { file: apiSites, done: cutWan, wait: 18_000, at: 4 },
+  "WAN cut between single nodes": { file: { ...nginxSites, ...singles }, done: cutWan, at: 2 },
+  "ready standby site": { file: nginxSites, at: 4 },
+  "standby site of one node in standby": { file: { ...apiSites, ...singles }, done: standby(2), at: 2 },
+  "stopped at the other site": { file: apiSites, done: stopApi, at: 4 },
+  "down at the other site": { file: apiSites, done: standby(1, 2), at: 4 },
+  "north and the witness lost, seen from n3": { file: apiSites, done: loseNorthAndWitness, at: 3 },
+  "north and the witness lost, seen from n4": { file: apiSites, done: loseNorthAndWitness, at: 4 },
   "two tickets": { file: twoTickets },
   "three sites": {
     file: { ...twoSites, service: [web], ...sitesOf({ north: 5, south: 1, east: 1 }) },
@@ -119,13 +175,29 @@ export const scenes = {
 
 export type SceneName = keyof typeof scenes
 
+export const sceneNames = Object.keys(scenes) as readonly SceneName[]
+
+export interface Seen {
+  readonly answer: StatusAnswer
+  readonly config: ClusterConfig
+}
+
+const results = new Map<SceneName, Seen>()
+
+/** Plays each scene only once. */
+export function seen(name: SceneName): Seen {
+  const result = results.get(name) ?? played(name)
+  results.set(name, result)
+  return result
+}
+
 export function played(
   name: SceneName,
   prepare?: (world: World) => void,
   /** Done after what the scene does. */
   more?: (world: World) => void,
-): { readonly answer: StatusAnswer; readonly config: ClusterConfig } {
-  const { file, done, at = 1, age = 0 }: Scene = scenes[name]
+): Seen {
+  const { file, done, wait, at = 1, age = 0 }: Scene = scenes[name]
   const config = accepted(
     parse(JSON.parse(JSON.stringify({ ...file, timings: { ...calmRing, ...calmVotes } }))),
   )
@@ -140,11 +212,7 @@ export function played(
   for (const act of [done, more]) {
     if (act === undefined) continue
     act(world)
-    world.run(config.sites.length > 1 ? 30_000 : 8_000)
+    world.run(wait ?? (config.sites.length > 1 ? 30_000 : 8_000))
   }
-  const status = statusOf(world.core(at), localTime(world.host(at), world.now))
-  return {
-    answer: { age_ms: age, status, host: { gate: { kind: "none" } } } as unknown as StatusAnswer,
-    config,
-  }
+  return { answer: answerWith(statusAt(world, at), age), config }
 }

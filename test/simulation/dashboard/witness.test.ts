@@ -4,7 +4,7 @@ import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
 import { reportedOverview } from "../../../node-agent/verdict/overview/reported.ts"
 import { overviewBytesMax } from "../../../protocol/witness/reported-overview.ts"
 import { expectSameAsNode } from "./reporting.ts"
-import { played, type SceneName } from "./scenes.ts"
+import { type SceneName, seen } from "./scenes.ts"
 
 test.each<SceneName>(["pair", "pair without its spare"])(
   "[A2] %s: the same as on a node, and repeating it is no change",
@@ -12,7 +12,7 @@ test.each<SceneName>(["pair", "pair without its spare"])(
 )
 
 test("30 nodes with 32 replicated services keep their verdict, owners and losses", () => {
-  const { answer, config } = played("32 services")
+  const { answer, config } = seen("32 services")
   const small = overviewOf(answer, config, 0)
   const nodes = Array.from({ length: 15 }, (_, index) =>
     small.nodes.map((node) => ({ ...node, name: `${node.name}-rack-${index}.example.com` })),

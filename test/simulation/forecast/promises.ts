@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util"
-import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
+import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
 import {
@@ -22,13 +22,13 @@ import {
 import { tripsOf } from "../../../node-agent/preview/rehearsal.ts"
 import { modelOfStatus } from "../../../node-agent/preview/site-model.ts"
 import { survivalOf } from "../../../node-agent/preview/survival.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { service } from "../../support/config-builder.ts"
 import { configOf, selfLease } from "../../support/layouts.ts"
 import { cause, probeUplinks } from "../services/forecast-trials.ts"
+import { statusAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 
 type Pick = <T>(from: readonly T[]) => T
@@ -84,7 +84,6 @@ interface Trial {
 /** What was promised, and what happened. */
 type Comparison = readonly [promised: unknown, happened: unknown]
 
-const statusOn = (world: World, id: number) => statusOf(world.core(id), localTime(world.host(id), world.now))
 const runs = (world: World, name: string): boolean => world.active(name).length > 0
 const downIn = ({ world, running }: Trial) => running.filter((name) => !runs(world, name))
 
@@ -171,7 +170,7 @@ const experiments: Readonly<Record<string, (trial: Trial) => Record<string, Comp
     const { config } = world
     const there = pick(config.nodes.filter(({ site }) => site !== status.node.site))
     if (there === undefined) return {}
-    const survey = { config, own: { status }, others: [{ status: statusOn(world, there.id) }], obstacles: [] }
+    const survey = { config, own: { status }, others: [{ status: statusAt(world, there.id) }], obstacles: [] }
     const trip = tripsOf(survey, undefined).find(({ to }) => to === there.site)
     const answer = order(trial, { kind: "ticket-move", ticket: pick(config.tickets).name, to: there.site })
     const arrived = running.filter((name) =>
@@ -191,7 +190,7 @@ function trial(seed: number): Record<string, Comparison> {
   const world = new World(config, { seed, serviceDelay: 200 })
   const names = config.services.map(({ name }) => name)
   const holder = () =>
-    config.nodes.map(({ id }) => statusOn(world, id)).find(({ rights }) => rights.mandates[0]?.held ?? true)
+    config.nodes.map(({ id }) => statusAt(world, id)).find(({ rights }) => rights.mandates[0]?.held ?? true)
   world.start()
   world.run(settledWithin)
   for (const { name, mode } of config.services)

@@ -1,9 +1,6 @@
 /** Paths to voters that lead through the cluster: the forecast is read, and then its failure is caused. */
 import { expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
 import type { Path } from "../../../protocol/frames/paths.ts"
 import { nodeId, siteId } from "../../../protocol/units.ts"
@@ -17,17 +14,12 @@ import {
   started,
   virtualIp,
 } from "../services/forecast-trials.ts"
+import { answerAt, statusAt } from "../world/status.ts"
 import type { World } from "../world/world.ts"
 
-const statusIn = (world: World, id: number) => statusOf(world.core(id), localTime(world.host(id), world.now))
-const verdictIn = (world: World, id: number) =>
-  judge({
-    age_ms: 0,
-    status: statusIn(world, id),
-    host: { gate: { kind: "none" } },
-  } as unknown as StatusAnswer)
+const verdictIn = (world: World, id: number) => judge(answerAt(world, id))
 const lossIn = (world: World, id: number, name: string) =>
-  statusIn(world, id).forecast?.find((each) => each.name === name)?.services[0]
+  statusAt(world, id).forecast?.find((each) => each.name === name)?.services[0]
 
 function settled(layout: LayoutName, seed = 1): World {
   const world = started(layout, "address", seed)
@@ -78,7 +70,7 @@ test("[W25] with drawn routes, the forecast for the loss of a node comes true", 
     const pick = <T>(from: readonly T[]) => from[Math.floor(draw(random) * from.length)] as T
     const world = settled(pick<LayoutName>(["1x2", "1x2", "1x2", "1x4"]), seed)
     routeThrough(world, (id) => pick(["router", "service", nodeId(id === 1 ? 2 : 1)] as const))
-    const failure = pick(statusIn(world, pick([1, 2])).forecast?.filter(({ kind }) => kind === "node") ?? [])
+    const failure = pick(statusAt(world, pick([1, 2])).forecast?.filter(({ kind }) => kind === "node") ?? [])
     if (failure.outcome === "not-survived") outlastLease(world)
     cause(world, failure)
     expect(compared(world, failure, true).errors, `seed ${seed}`).toEqual([])
@@ -91,7 +83,7 @@ test("[W25] a site that keeps its majority without the witness gets no warning",
   const world = settled("1x4")
   routeThrough(world, () => "service")
   expect(verdictIn(world, 2).kind).toBe("healthy")
-  expect(statusIn(world, 2).path_risks).toEqual([])
+  expect(statusAt(world, 2).path_risks).toEqual([])
 })
 
 test("[W25] an untested second path is a doubt, and name servers do not change the forecast", () => {
@@ -100,7 +92,7 @@ test("[W25] an untested second path is a doubt, and name servers do not change t
   expect(lossIn(world, 1, "n1")?.outcome).toBe("unknown")
   report(world, 2, { to: "name-servers", server: virtualIp })
   for (const id of [1, 2]) expect(verdictIn(world, id).kind).toBe("healthy")
-  expect(statusIn(world, 2).path_risks).toMatchObject([{ to: "name-servers", address: virtualIp }])
+  expect(statusAt(world, 2).path_risks).toMatchObject([{ to: "name-servers", address: virtualIp }])
 })
 
 test("[W25] a restarted node learns the paths of its peer again", () => {

@@ -1,10 +1,7 @@
 /** [A6.6] What the witness concludes about link incidents from a node's post after a live change. */
 import * as v from "valibot"
 import { expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { withLinks } from "../../../node-agent/host/control/witness/with-verdict.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
 import { registrationOf } from "../../../protocol/configuration/registration.ts"
 import { wallTime } from "../../../protocol/units.ts"
@@ -16,6 +13,7 @@ import { conditionStateOf } from "../../../worker/cluster/watch/evidence.ts"
 import type { Watch } from "../../../worker/cluster/watch/sites.ts"
 import type { Plain } from "../../support/config-builder.ts"
 import { apply, changeableWorld, cluster } from "../../support/configurations.ts"
+import { answerWith, statusAt } from "../world/status.ts"
 import type { World } from "../world/world.ts"
 
 function on(networks: readonly number[], version: number): Plain {
@@ -51,8 +49,8 @@ function removeSecond(world: World): void {
 /** Of the incident "link is down", if n1 posts `age` ms after it began. */
 function standing(world: World, link: string, age = 60_000) {
   const { config, self } = world.core(1)
-  const status = statusOf(world.core(1), localTime(world.host(1), world.now))
-  const answer = { age_ms: 0, status, host: { gate: { kind: "none" } } } as unknown as StatusAnswer
+  const status = statusAt(world, 1)
+  const answer = answerWith(status)
   const { state, next_failure } = judge(answer)
   const posted = {
     ...lastPost,

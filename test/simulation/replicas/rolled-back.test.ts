@@ -1,27 +1,24 @@
 /** Data that went back to a snapshot, with or without the agent's state (SPEC I9). */
 import { expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { type InstanceNote, startTopics } from "../../../node-agent/core/step/replica.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { replicaRoleOf } from "../../../node-agent/host/control/health/paths.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { contains } from "../../../node-agent/simulation/replicas/writes.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
+import { answerWith, statusAt } from "../world/status.ts"
 import type { World } from "../world/world.ts"
 import { everywhere } from "./chaos.ts"
 import { acceptLoss, hasTicket, isActive, ledger, setAt, settled, started } from "./setup.ts"
 
 const instance = (world: World, id: number) => world.replicas.instance(nodeId(id), ledger)
-const status = (world: World, id: number) => statusOf(world.core(id), localTime(world.host(id), world.now))
+const status = (world: World, id: number) => statusAt(world, id)
 const replicasAt = (world: World, id: number) => status(world, id).services[0]?.replicas ?? []
 const alerts = (world: World) =>
   world.log.map(({ event }) => event).filter((each) => each.startsWith("writes-"))
 
-const verdictAt = (world: World, id: number) =>
-  judge({ age_ms: 0, status: status(world, id), host: { gate: { kind: "none" } } } as unknown as StatusAnswer)
+const verdictAt = (world: World, id: number) => judge(answerWith(status(world, id)))
 
 function pair(config = calmConfigOf("1x2")): World {
   const world = started(config)

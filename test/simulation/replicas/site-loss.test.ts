@@ -2,15 +2,13 @@
 import { expect, test } from "vitest"
 import { findingsIn } from "../../../node-agent/cli/check.ts"
 import { headline } from "../../../node-agent/cli/status/headline.ts"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import type { InstanceNote } from "../../../node-agent/core/step/replica.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, nodeId, serviceName } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import type { LayoutName } from "../../support/layouts.ts"
+import { answerAt } from "../world/status.ts"
 import { checkedWhatIf } from "../world/what-if.ts"
 import { World } from "../world/world.ts"
 import { replicated } from "./chaos.ts"
@@ -32,11 +30,6 @@ function started(layout: LayoutName, keys: Partial<ServiceConfig> = inSync): Wor
   expect(world.runUntil(() => world.active(ledger)[0] === 1, 60_000)).toBe(true)
   if (keys.otherSites !== undefined) untilSurvived(world)
   return world
-}
-
-function answerAt(world: World, id: number): StatusAnswer {
-  const status = statusOf(world.core(id), localTime(world.host(id), world.now))
-  return { age_ms: 0, status, host: { gate: { kind: "none" } } } as unknown as StatusAnswer
 }
 
 const lossAt = (world: World, id: number) => answerAt(world, id).status.services[0]?.site_loss

@@ -3,14 +3,13 @@ import fc from "fast-check"
 import { expect, test } from "vitest"
 import { forecastTable } from "../../../node-agent/cli/status/forecast-table.ts"
 import { headline } from "../../../node-agent/cli/status/headline.ts"
-import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
+import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { accepted, oneSite, type Plain, parse, service } from "../../support/config-builder.ts"
 import { configOf, ipService, selfLease } from "../../support/layouts.ts"
+import { answerAt, answerWith, statusAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 import { cause, compared, probeUplinks, started, trials } from "./forecast-trials.ts"
 
@@ -25,16 +24,11 @@ function settled(nodes: number, services: Readonly<Record<string, Plain>>, seed 
   return world
 }
 
-const statusIn = (world: World, id: number): NodeStatus =>
-  statusOf(world.core(id), localTime(world.host(id), world.now))
-
-const answerOf = (status: NodeStatus) =>
-  ({ age_ms: 0, status, host: { gate: { kind: "none" } } }) as unknown as StatusAnswer
-const verdictOf = (status: NodeStatus) => judge(answerOf(status))
+const verdictOf = (status: NodeStatus) => judge(answerWith(status))
 
 /** Powers the node off. Returns the forecast and the actual new owner of each of its services. */
 function loseNode(world: World, lost: number, asked: number) {
-  const outlook = (statusIn(world, asked).outlook ?? []).filter(({ owner }) => owner === `n${lost}`)
+  const outlook = (statusAt(world, asked).outlook ?? []).filter(({ owner }) => owner === `n${lost}`)
   world.powerOff(lost)
   world.run(8_000)
   const ownerOf = (name: string) => world.active(name).flatMap((id) => (id === lost ? [] : [`n${id}`]))[0]
@@ -54,7 +48,7 @@ function loseNode(world: World, lost: number, asked: number) {
 
 test("[S30] a service that follows another one survives the loss of their node", () => {
   const world = settled(3, { app: { only_with: ["db"] }, db: {} })
-  expect(verdictOf(statusIn(world, 2))).toMatchObject({ kind: "healthy", threats: [], limits: [] })
+  expect(verdictOf(statusAt(world, 2))).toMatchObject({ kind: "healthy", threats: [], limits: [] })
   const { forecast, actual } = loseNode(world, 1, 2)
   expect(actual.map(({ node }) => node)).toEqual(["n2", "n2"])
   expect(forecast).toEqual(actual)
@@ -62,7 +56,7 @@ test("[S30] a service that follows another one survives the loss of their node",
 
 test("[S28] a service is lost together with the one that it starts after", () => {
   const world = settled(3, { app: { after: ["db"] }, db: { nodes: ["n1"] } })
-  expect(verdictOf(statusIn(world, 2)).limits).toEqual([
+  expect(verdictOf(statusAt(world, 2)).limits).toEqual([
     "if n1 is lost, app stops: starts after db",
     "if n1 is lost, db stops: no other node may run it",
   ])
@@ -72,7 +66,7 @@ test("[S28] a service is lost together with the one that it starts after", () =>
 })
 
 test("a service waits as long as the fencing of the one that it starts after", () => {
-  const outlookWith = (db: Plain) => statusIn(settled(3, { app: { after: ["db"] }, db }), 2).outlook ?? []
+  const outlookWith = (db: Plain) => statusAt(settled(3, { app: { after: ["db"] }, db }), 2).outlook ?? []
   const [app, db] = outlookWith({ self_lease_margin_ms: 5_000 })
   expect(app?.takeover_ms).toBeGreaterThan(5_000)
   expect(app?.takeover_ms).toBe(db?.takeover_ms)
@@ -147,7 +141,7 @@ test("every outlook of a drawn cluster comes true when the node is lost", () => 
 })
 
 function forecastAt(world: World, id: number, kind: string, name?: string) {
-  const found = statusIn(world, id).forecast?.find((each) => each.kind === kind && each.name === name)
+  const found = statusAt(world, id).forecast?.find((each) => each.kind === kind && each.name === name)
   if (found === undefined) throw new Error(`n${id} has no forecast for ${kind} ${name}`)
   return found
 }
@@ -164,10 +158,10 @@ test("after a short WAN cut, all nodes add the wait for the witness's vote, unti
   probeUplinks(world)
   cutBriefly()
   expect(times()).toEqual([10_655, 10_655])
-  expect(headline(answerOf(statusIn(world, 2))).join("\n")).toContain(
+  expect(headline(answerAt(world, 2)).join("\n")).toContain(
     "if site north is lost: within 10.7 s, because the witness's vote for this site has to expire first",
   )
-  expect(statusIn(world, 2).services[0]?.safety?.site_takeover_ms).toBe(10_655)
+  expect(statusAt(world, 2).services[0]?.safety?.site_takeover_ms).toBe(10_655)
   world.run(15_000)
   expect(times()).toEqual([5_301, 5_301])
   cutBriefly(1_000)
@@ -182,14 +176,14 @@ test("a survivor whose path to the witness is not confirmed makes the forecast u
   const world = started("1x2", "plain", 1)
   world.run(2_000)
   expect(forecastAt(world, 1, "node", "n1")).toMatchObject({ outcome: "unknown", within_ms: undefined })
-  expect(verdictOf(statusIn(world, 1))).toMatchObject({
+  expect(verdictOf(statusAt(world, 1))).toMatchObject({
     kind: "healthy",
     next_failure: { outcome: "unknown" },
   })
   probeUplinks(world)
   world.run(3_000)
-  expect(verdictOf(statusIn(world, 1)).next_failure.outcome).toBe("survived")
-  expect(forecastTable(statusIn(world, 1)).join("\n")).toMatch(
+  expect(verdictOf(statusAt(world, 1)).next_failure.outcome).toBe("survived")
+  expect(forecastTable(statusAt(world, 1)).join("\n")).toMatch(
     /^the link to n1 +ledger +survived +[\d.]+ s +n1 or n2$/m,
   )
 })
@@ -216,7 +210,7 @@ test("a pair that reaches the witness over another interface does not cover a pu
   world.run(3_000)
   expect(forecastAt(world, 1, "node-link", "n1").outcome).toBe("survived")
   world.event(nodeId(1), { kind: "uplink-checked", problem: undefined, isApart: true })
-  expect(verdictOf(statusIn(world, 1))).toMatchObject({
+  expect(verdictOf(statusAt(world, 1))).toMatchObject({
     kind: "healthy",
     next_failure: {
       outcome: "not-survived",

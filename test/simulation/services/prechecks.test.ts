@@ -1,14 +1,14 @@
 /** What nodes expect of a start, and what their site and the other sites make of it (SPEC S31). */
 import { expect, test } from "vitest"
 import { heartbeatWith } from "../../../node-agent/core/link/site-messages.ts"
-import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
+import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import { asciiJson } from "../../../node-agent/core/step/json.ts"
 import type { ExpectedObstacle } from "../../../node-agent/core/step/obstacle.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { frameLimits } from "../../../protocol/frames/frame.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { configOf, type LayoutName } from "../../support/layouts.ts"
+import { statusAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 
 const missing: ExpectedObstacle = { cause: "no-program", detail: "/opt/ledger cannot be run" }
@@ -33,8 +33,7 @@ function precheck(world: World, id: number, expected: ExpectedObstacle | undefin
   world.run(3_000)
 }
 
-const status = (world: World, id: number): NodeStatus =>
-  statusOf(world.core(id), localTime(world.host(id), world.now))
+const status = (world: World, id: number): NodeStatus => statusAt(world, id)
 
 const south = (world: World) => status(world, 1).sites.find(({ name }) => name === "south")
 const nameOf = (world: World, id: number): string => world.core(id).self.name

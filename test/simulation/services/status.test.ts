@@ -3,13 +3,11 @@
  * there is a problem, and right about who takes over.
  */
 import { expect, test } from "vitest"
-import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { judge, reasonsOf } from "../../../node-agent/verdict/verdict.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf, calmVotes } from "../../support/calm.ts"
 import { type LayoutName, layoutNames } from "../../support/layouts.ts"
+import { answerAt, statusAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 
 const ledger = "ledger"
@@ -22,16 +20,11 @@ function startedWorld(layout: LayoutName): World {
   return world
 }
 
-function statusIn(world: World, id: number): NodeStatus {
-  return statusOf(world.core(id), localTime(world.host(id), world.now))
-}
-
 /** Of all nodes that run. */
 function complaints(world: World): readonly string[] {
   return [...world.hosts.values()].flatMap(({ id, node }) => {
     if (node === undefined) return []
-    const answer = { age_ms: 0, status: statusIn(world, id), host: { gate: { kind: "none" } } }
-    return reasonsOf(judge(answer as unknown as StatusAnswer)).map((reason) => `n${id}: ${reason}`)
+    return reasonsOf(judge(answerAt(world, id))).map((reason) => `n${id}: ${reason}`)
   })
 }
 
@@ -46,7 +39,7 @@ test.each(layoutNames)(
     }
     expect([...seen]).toEqual([])
     const [owner = nodeId(0)] = world.active(ledger)
-    const [outlook] = statusIn(world, owner).outlook ?? []
+    const [outlook] = statusAt(world, owner).outlook ?? []
     expect(outlook?.threats).toEqual([])
     world.powerOff(owner)
     const isTakenOver = (): boolean => world.active(ledger).some((id) => id !== owner)

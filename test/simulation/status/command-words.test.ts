@@ -3,14 +3,12 @@ import { expect, test } from "vitest"
 import { findingsIn } from "../../../node-agent/cli/check.ts"
 import { currentLines } from "../../../node-agent/cli/explain/service.ts"
 import { headline } from "../../../node-agent/cli/status/headline.ts"
-import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { Counters } from "../../../node-agent/host/control/metrics/counters.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf, calmVotes } from "../../support/calm.ts"
 import { configOf } from "../../support/layouts.ts"
+import { answerAt, statusAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 
 function started(config: ClusterConfig = calmConfigOf("2x2", { timings: calmVotes })): World {
@@ -20,12 +18,6 @@ function started(config: ClusterConfig = calmConfigOf("2x2", { timings: calmVote
   world.run(10_000)
   return world
 }
-
-const statusAt = (world: World, id: number): NodeStatus =>
-  statusOf(world.core(id), localTime(world.host(id), world.now))
-
-const answerAt = (world: World, id: number): StatusAnswer =>
-  ({ age_ms: 0, status: statusAt(world, id), host: { gate: { kind: "none" } } }) as unknown as StatusAnswer
 
 function explained(world: World, id: number): readonly string[] {
   const status = statusAt(world, id)

@@ -1,15 +1,13 @@
 /** A failed gate and a saved firewall that contains the gate, as the whole site sees them. */
 import { expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { createRandom } from "../../../node-agent/core/step/random.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { faultsIn } from "../../../node-agent/verdict/faults.ts"
 import { serviceName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
 import { configOf, selfLease } from "../../support/layouts.ts"
 import { Faults } from "../faults/faults.ts"
 import { gateFaults } from "../faults/tables.ts"
+import { answerAt, statusAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 
 const ids = [1, 2, 3]
@@ -24,10 +22,8 @@ function started(proof: object, prepare: (world: World) => void = () => undefine
   return world
 }
 
-const statusAt = (world: World, id: number) => statusOf(world.core(id), localTime(world.host(id), world.now))
-
 function faultsAt(world: World, id: number): string {
-  const answer = { age_ms: 0, status: statusAt(world, id), host: { gate: { kind: "none" } } } as StatusAnswer
+  const answer = answerAt(world, id)
   return faultsIn(answer)
     .map(({ text }) => text)
     .join("\n")

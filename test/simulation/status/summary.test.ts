@@ -1,74 +1,29 @@
 /** The default text of `quorumbeat status` for whole clusters in virtual time: short, and hiding nothing. */
 
-import { stripVTControlCharacters } from "node:util"
 import { expect, test } from "vitest"
 import { coloured } from "../../../node-agent/cli/colour.ts"
 import { formatDetails } from "../../../node-agent/cli/status/screen.ts"
 import { formatSummary } from "../../../node-agent/cli/status/summary.ts"
-import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
-import { localTime } from "../../../node-agent/simulation/machine.ts"
-import { judge } from "../../../node-agent/verdict/verdict.ts"
-import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import { entryOfKind } from "../../../protocol/events/catalogue.ts"
-import { nodeId, wallTime } from "../../../protocol/units.ts"
-import { calmConfigOf, calmVotes } from "../../support/calm.ts"
-import { service } from "../../support/config-builder.ts"
-import { ipService, type LayoutName } from "../../support/layouts.ts"
-import { termsIn, unexplainedIn } from "../../support/pages/status-terms.ts"
-import { replicated } from "../replicas/chaos.ts"
-import { World } from "../world/world.ts"
+import { wallTime } from "../../../protocol/units.ts"
+import { unexplainedIn } from "../../support/pages/status-terms.ts"
+import { type Seen, seen } from "../dashboard/scenes.ts"
+import { answerWith } from "../world/status.ts"
 
-const nginx = { kind: "systemd", name: "unit", unit: "nginx.service" }
-const web = service("web", { proof: "gate", resource: [...ipService.resource, nginx] })
-const webAt = (layout: LayoutName): ClusterConfig =>
-  calmConfigOf(layout, { timings: calmVotes, service: [web] })
+const summaryOf = ({ answer, config }: Seen, now = 0): string => formatSummary(answer, config, now)
+const detailsOf = ({ answer, config }: Seen): string => formatDetails(answer, config, 0)
 
-interface Seen {
-  readonly status: NodeStatus
-  readonly config: ClusterConfig
-}
-
-function seen(config: ClusterConfig, at: number, done?: (world: World) => void): Seen {
-  const world = new World(config, { seed: 3 })
-  world.start()
-  world.run(70_000)
-  for (const id of world.hosts.keys()) world.event(id, { kind: "uplink-checked", problem: undefined })
-  done?.(world)
-  world.run(30_000)
-  return { status: statusOf(world.core(at), localTime(world.host(at), world.now)), config }
-}
-
-/** The host is a mock. test/e2e/installation/docs.test.ts checks the terms of a real one. */
-function answerOf(status: NodeStatus, age_ms = 0): StatusAnswer {
-  const host = { scheduling: "fifo", realtime: [], sockets: [], gate: { kind: "ready", owned: true } }
-  return { age_ms, status, host } as unknown as StatusAnswer
-}
-
-const summaryOf = ({ status, config }: Seen, now = 0): string => formatSummary(answerOf(status), config, now)
-const detailsOf = ({ status, config }: Seen): string => formatDetails(answerOf(status), config, 0)
-
-const pair = seen(webAt("1x2"), 1)
-const database = replicated(calmConfigOf("1x2", { timings: calmVotes }))
-const clusters: Readonly<Record<string, Seen>> = {
-  pair,
-  "pair without its owner": seen(webAt("1x2"), 2, (world) => world.powerOff(1)),
-  "pair with a standby": seen(webAt("1x2"), 1, (world) =>
-    world.command(1, { kind: "node-standby", node: nodeId(2) }),
-  ),
-  "no quorum": seen(webAt("1x3"), 1, (world) => world.powerOff(2, 3)),
-  database: seen(database, 1),
-  "database without its replica": seen(database, 1, (world) => world.powerOff(2)),
-  "active site": seen(webAt("2x2"), 1),
-  "standby site": seen(webAt("2x2"), 4),
-  "cut-off site": seen(webAt("2x1"), 2, (world) => world.cut("north", "south")),
-}
-
-const pairWith = (change: Partial<NodeStatus>): Seen => ({ ...pair, status: { ...pair.status, ...change } })
+const pair = seen("pair with nginx")
+const { status } = pair.answer
+const pairWith = (change: Partial<NodeStatus>): Seen => ({
+  ...pair,
+  answer: answerWith({ ...status, ...change }),
+})
 
 test("a healthy pair takes eleven lines, with its address and resources", () => {
   expect(summaryOf(pair).split("\n")).toEqual([
-    `${pair.status.cluster}  node n1`,
+    `${status.cluster}  node n1`,
     "healthy",
     "",
     "services       1 of 1 running",
@@ -82,41 +37,26 @@ test("a healthy pair takes eleven lines, with its address and resources", () => 
   ])
 })
 
-test.each(Object.entries(clusters))(
-  "%s: every problem is shown with its advice, and no internals",
-  (_, each) => {
-    const text = summaryOf(each)
-    const { not_running, faults, threats, limits, next_failure } = judge(answerOf(each.status))
-    for (const { text: problem, fix = "" } of [...not_running, ...faults, ...threats]) {
-      expect(text).toContain(problem)
-      expect(text).toContain(fix)
-    }
-    for (const line of [next_failure.text, ...next_failure.details, ...limits]) expect(text).toContain(line)
-    expect(text).not.toMatch(/incarnation|epoch|\d m?s left/i)
-    if (each.status.sites.length === 1) expect(text).not.toMatch(/ticket/i)
-  },
-)
-
-test.each(Object.entries(clusters))("%s: explain knows every term", (_, each) => {
-  expect(termsIn(detailsOf(each))).toEqual(expect.arrayContaining(["incarnation", "epoch", "LATENESS"]))
-  expect([...unexplainedIn(summaryOf(each)), ...unexplainedIn(detailsOf(each))]).toEqual([])
-})
-
 test("a new label, column or state would be found unexplained", () => {
   const text = summaryOf(pair).replace("OWNER", "ZEBRA").replace("running  n1", "dancing  n1")
   expect(unexplainedIn(`${text}\nodd lease      1`)).toEqual(["ZEBRA", "dancing", "odd lease"])
 })
 
 test("a standby site says where the service and its ticket are", () => {
-  const text = summaryOf(clusters["standby site"] ?? pair)
+  const text = summaryOf(seen("ready standby site"))
+  expect(text).toContain("active at site north")
   expect(text).toMatch(/^web +active +site north +10.0.0.100\/24 +nginx.service$/m)
   expect(text).toMatch(
     /site south {2}alive: n3, n4\n +site north {2}alive: n1, n2\ntickets +main: held by site north/,
   )
 })
 
+test("a standby site says that an operator has stopped the service", () => {
+  expect(summaryOf(seen("stopped at the other site"))).toContain("stopped by an operator at site north")
+})
+
 test("a site that is cut off does not say that the service is stopped everywhere", () => {
-  expect(summaryOf(clusters["cut-off site"] ?? pair)).toMatch(
+  expect(summaryOf(seen("WAN cut between single nodes"))).toMatch(
     /^web .*unknown whether it runs at another site/m,
   )
 })
@@ -132,7 +72,7 @@ test("a clone has one row for the nodes that run it, and one for each reason why
 })
 
 test("thirty nodes are counted, and those with the same fault share a line", () => {
-  const peers = pair.status.peers.flatMap((peer) =>
+  const peers = status.peers.flatMap((peer) =>
     Array.from({ length: 29 }, (_, index) => ({
       ...peer,
       name: `n${index + 2}`,
@@ -146,7 +86,7 @@ test("thirty nodes are counted, and those with the same fault share a line", () 
 })
 
 test("doubts that do not degrade the status are shown", () => {
-  const peers = pair.status.peers.map((peer) => ({
+  const peers = status.peers.map((peer) => ({
     ...peer,
     ...{ uplink: "unknown", clock_source: "unsynchronised" },
     links: peer.links.map((link) => ({ ...link, state: "suspect" as const, reason: "loss 3 %" })),
@@ -158,8 +98,8 @@ test("doubts that do not degrade the status are shown", () => {
 })
 
 test("a stale status and a missing configuration are not passed off as knowledge", () => {
-  expect(formatSummary(answerOf(pair.status, 9_000), pair.config, 0)).toContain("The rest is out of date.")
-  expect(formatSummary(answerOf(pair.status), undefined, 0)).toMatch(/^web +running +n1 +unknown +unknown$/m)
+  expect(formatSummary(answerWith(status, 9_000), pair.config, 0)).toContain("The rest is out of date.")
+  expect(formatSummary(answerWith(status), undefined, 0)).toMatch(/^web +running +n1 +unknown +unknown$/m)
 })
 
 function withEvents(...kinds: readonly string[]): Seen {
@@ -186,13 +126,7 @@ test("the end of a condition is listed only if the condition was", () => {
 
 test("good news is green and bad news is red", () => {
   expect(coloured(() => summaryOf(pair))).toContain("\x1b[32mhealthy\x1b[0m")
-  const text = coloured(() => summaryOf(clusters["pair without its owner"] ?? pair))
+  const text = coloured(() => summaryOf(seen("pair without its owner")))
   expect(text).toContain("\x1b[1;31mNOT SURVIVED\x1b[0m")
   expect(text).toContain("\x1b[1;31mdown\x1b[0m: n1")
-})
-
-test("colours change neither the words nor the columns", () => {
-  for (const cluster of Object.values(clusters))
-    for (const format of [summaryOf, detailsOf])
-      expect(stripVTControlCharacters(coloured(() => format(cluster)))).toBe(format(cluster))
 })

@@ -1,9 +1,9 @@
 /** The survivor of a pair has to wait for a vote of the witness that the lost node held (SPEC W11). */
 import { expect, test } from "vitest"
 import { statusOf } from "../../../node-agent/core/status.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
 import { configOf } from "../../support/layouts.ts"
+import { answerWith } from "../world/status.ts"
 import { World } from "../world/world.ts"
 
 test("the status says how long the survivor of a pair waits for the witness's vote", () => {
@@ -20,7 +20,7 @@ test("the status says how long the survivor of a pair waits for the witness's vo
   world.run(8_000)
 
   const wait = status().rights.voice.witness_vote_free_in_ms ?? 0
-  const answer = { age_ms: 0, status: status(), host: { gate: { kind: "none" } } } as unknown as StatusAnswer
+  const answer = answerWith(status())
   expect(judge(answer).faults[0]?.fix).toContain(
     `If they are down, it is free in ${Math.ceil(wait / 1_000)} s`,
   )
@@ -38,6 +38,6 @@ test("[V12] the status names a lost record as the reason why the survivor has no
   world.start(2)
   world.run(5_000)
   const status = statusOf(world.core(2), world.core(2).steppedAt)
-  const answer = { age_ms: 0, status, host: { gate: { kind: "none" } } } as unknown as StatusAnswer
+  const answer = answerWith(status)
   expect(judge(answer).faults[0]?.fix).toContain("has lost its state.json (n2)")
 })
