@@ -311,3 +311,9 @@ export function fromHex8(text: string): number {
 export function toHex8(value: number): string {
   return value.toString(16).padStart(8, "0")
 }
+
+export function fnv1a(text: string): number {
+  let hash = 0x811c9dc5
+  for (let at = 0; at < text.length; at += 1) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193)
+  return hash >>> 0
+}

@@ -32,3 +32,31 @@ export function attempt(work: () => void): string | undefined {
     return reasonOf(cause)
   }
 }
+
+/** For synchronous work that may fail, where the reason makes no difference. */
+export function tryOr<T, const Fallback>(work: () => T, fallback: Fallback): T | Fallback {
+  try {
+    return work()
+  } catch {
+    return fallback
+  }
+}
+
+/** `undefined` if the file does not exist. Other errors are thrown. */
+export function unlessMissing<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch (cause) {
+    if (codeOf(cause) === "ENOENT") return undefined
+    throw cause
+  }
+}
+
+/** What synchronous work throws becomes the error, after `subject`. */
+export function caught<T>(subject: string, work: () => T): Result<T, string> {
+  try {
+    return ok(work())
+  } catch (cause) {
+    return err(`${subject}: ${reasonOf(cause)}`)
+  }
+}

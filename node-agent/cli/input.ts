@@ -1,4 +1,5 @@
 /** Reads a command's input files. Every failure is a `CommandFailure` with the usage exit status. */
+import { tryOr } from "../../protocol/result.ts"
 import { readBounded } from "../host/files/bounded.ts"
 import { readSecretLine } from "../host/files/key.ts"
 import { decodeLeniently, decodeText } from "../host/files/text.ts"
@@ -15,11 +16,7 @@ export function readInputLeniently(path: string): string {
 
 /** False if the file cannot be read. */
 export function hasText(path: string, text: string): boolean {
-  try {
-    return Buffer.from(text).equals(readBounded(path))
-  } catch {
-    return false
-  }
+  return tryOr(() => Buffer.from(text).equals(readBounded(path)), false)
 }
 
 function readBytes(path: string): Uint8Array {

@@ -1,5 +1,6 @@
 /** The hidden command `quorumbeat control`: the second process of the agent, started by the first. */
 import { fstatSync } from "node:fs"
+import { tryOr } from "../../protocol/result.ts"
 import { runControl } from "../host/control/run.ts"
 import { controlDescriptor } from "../host/control/start.ts"
 import { complain, exitStatus } from "./output.ts"
@@ -12,10 +13,6 @@ export async function control(): Promise<number> {
 }
 
 function isSocket(descriptor: number): boolean {
-  try {
-    return fstatSync(descriptor).isSocket()
-  } catch {
-    // The descriptor is not open.
-    return false
-  }
+  // The descriptor need not be open.
+  return tryOr(() => fstatSync(descriptor).isSocket(), false)
 }

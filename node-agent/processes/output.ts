@@ -1,6 +1,6 @@
 /** Output, failures and exit statuses shared by all commands and processes. */
 import { printable, printableJson } from "../../protocol/printable.ts"
-import { type Result, reasonOf } from "../../protocol/result.ts"
+import { caught, type Result } from "../../protocol/result.ts"
 
 /** Exit statuses of all commands except `status`, which has its own. */
 export const exitStatus = {
@@ -64,11 +64,7 @@ export function valid<T>(result: Result<T, string>, subject?: string): T {
 
 /** Runs `work`, which must not wait. What it throws fails the command, with the reason after `subject`. */
 export function orFail<T>(subject: string, work: () => T, fail = failure): T {
-  try {
-    return work()
-  } catch (cause) {
-    throw fail(`${subject}: ${reasonOf(cause)}`)
-  }
+  return succeeded(caught(subject, work), undefined, fail)
 }
 
 let isTextOnStderr = false

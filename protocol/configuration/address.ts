@@ -105,9 +105,10 @@ export function ipv6Groups(text: string): readonly number[] | undefined {
 
 /** The 4 or 16 bytes of a literal address without a zone. */
 export function addressBytes(text: string): Uint8Array {
-  const groups = ipv6Groups(text)
+  const { address } = unzoned(text)
+  const groups = ipv6Groups(address)
   if (groups !== undefined) return Uint8Array.from(groups.flatMap((group) => [group >> 8, group & 0xff]))
-  return Uint8Array.from(text.split(".").map(Number))
+  return Uint8Array.from(address.split(".").map(Number))
 }
 
 /** The canonical form of an address of 4 or 16 bytes. */

@@ -18,7 +18,7 @@
  *       32         hello: nonce (12), sealed body. sealed: sealed frame; its nonce is the counter
  */
 import { assert } from "../assert.ts"
-import { assertInteger, ByteReader, ByteWriter, u32Max } from "../bytes.ts"
+import { assertInteger, ByteReader, ByteWriter, fnv1a, u32Max } from "../bytes.ts"
 import { err, ok, type Result } from "../result.ts"
 import { type Incarnation, incarnation, type NodeId, nodeId } from "../units.ts"
 import { type DropReason, datagramBytesMax } from "./frame.ts"
@@ -94,10 +94,8 @@ export function parseHeader(bytes: Uint8Array, clusterTag: Uint8Array): Result<D
  * depend on the cluster's name.
  */
 export function clusterTagOf(name: string): Uint8Array {
-  let hash = 0x811c9dc5
-  for (let i = 0; i < name.length; i += 1) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
   const writer = new ByteWriter(clusterTagBytes)
-  writer.u32(hash >>> 0)
+  writer.u32(fnv1a(name))
   return writer.finish()
 }
 

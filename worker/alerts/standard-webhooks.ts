@@ -3,6 +3,7 @@
  * Ed25519 with a private key (`whsk_`), whose public key the consumer has. The npm library supports only
  * `v1`, so this uses WebCrypto.
  */
+import { tryOr } from "../../protocol/result.ts"
 
 export interface SignedContent {
   /** Contains no dots, because dots separate the parts of the signed content. */
@@ -56,12 +57,8 @@ const pkcs8Ed25519 = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0
 function bytesOf(secret: string): Uint8Array<ArrayBuffer> | undefined {
   const encoded = /^whs(?:ec|k)_([A-Za-z0-9+/]+={0,2})$/.exec(secret)?.[1]
   if (encoded === undefined) return undefined
-  try {
-    return Uint8Array.from(atob(encoded), (character) => character.charCodeAt(0))
-  } catch {
-    // The length is invalid for base64.
-    return undefined
-  }
+  // The length may be invalid for base64.
+  return tryOr(() => Uint8Array.from(atob(encoded), (character) => character.charCodeAt(0)), undefined)
 }
 
 function base64(bytes: ArrayBuffer): string {

@@ -2,7 +2,6 @@
  * The cluster data that the pages show. An agent builds it from its status, and the Worker from the witness's
  * state. All times are wall-clock times in ms. What is left out is not known, and is never drawn as good.
  */
-
 import type { Answer, Condition, Loss } from "../../protocol/losses.ts"
 import type { Remedy } from "../../protocol/remedy.ts"
 import type { Outcome, VerdictState } from "../../protocol/verdict.ts"

@@ -12,7 +12,7 @@ import { join } from "node:path"
 import { promisify } from "node:util"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
-import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
+import { err, ok, type Result, reasonOf, tryOr } from "../../../protocol/result.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { type FirewallSearch, SavedFirewall } from "../../host/control/firewall/saved-firewall.ts"
 import { ownProgram } from "../../host/control/start.ts"
@@ -107,12 +107,8 @@ export function machineAt(
     clock: readClockHealth,
     writeTimes: (path) => writeTimesIn(join(root, path)),
     freeSpace: (path) => {
-      try {
-        const { bavail, blocks } = statfsSync(join(root, path))
-        return blocks === 0 ? undefined : bavail / blocks
-      } catch {
-        return undefined
-      }
+      const found = tryOr(() => statfsSync(join(root, path)), undefined)
+      return found?.blocks ? found.bavail / found.blocks : undefined
     },
     receivers: async (config) => {
       try {
@@ -127,13 +123,7 @@ export function machineAt(
         (found) => found.map(({ address }) => address),
         () => [],
       ),
-    resolve: (path) => {
-      try {
-        return realpathSync(join(root, path))
-      } catch {
-        return undefined
-      }
-    },
+    resolve: (path) => tryOr(() => realpathSync(join(root, path)), undefined),
     probe: () => {
       probed ??= probe(runtimeDirectory, pathsOf(known.node))
       return probed

@@ -1,5 +1,4 @@
 /** The table of all single failures. */
-
 import type { ServiceForecast } from "../../../protocol/verdict.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { lossOf } from "../../verdict/threats.ts"

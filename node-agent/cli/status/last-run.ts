@@ -1,5 +1,4 @@
 /** The lines of `quorumbeat status --all` that say when a service last ran on its successor. */
-
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import type { SuccessorRun } from "../../host/control/history/last-runs.ts"
 import { secondText } from "../../verdict/words.ts"

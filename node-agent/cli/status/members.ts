@@ -1,5 +1,4 @@
 /** Nodes, links, tickets and the witness in the default status. Only what stands out is named in detail. */
-
 import type { NodeHealth, NodeStatus } from "../../core/status.ts"
 import type { Problem } from "../../verdict/verdict.ts"
 import { lostTickets } from "../../verdict/whereabouts.ts"

@@ -9,6 +9,7 @@ import { randomInt } from "node:crypto"
 import { lookup as systemLookup } from "node:dns"
 import { statSync } from "node:fs"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { tryOr } from "../../../protocol/result.ts"
 import { after, elapsed, millis, type WallTime, wallTime } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { observationOf } from "../../paging/observation.ts"
@@ -219,11 +220,7 @@ export const checkedLookup: Lookup = (hostname, options, callback) => {
 const missing = "none"
 
 function versionOf(file: string): string {
-  try {
-    const found = statSync(file, { throwIfNoEntry: false })
-    return found === undefined ? missing : `${found.ino} ${found.mtimeMs} ${found.size} ${found.mode}`
-  } catch {
-    // An agent that is not root may not be allowed to look into the default directory.
-    return missing
-  }
+  // An agent that is not root may not be allowed to look into the default directory.
+  const found = tryOr(() => statSync(file, { throwIfNoEntry: false }), undefined)
+  return found === undefined ? missing : `${found.ino} ${found.mtimeMs} ${found.size} ${found.mode}`
 }

@@ -1,4 +1,5 @@
 /** Addresses of the configured nodes: where to send, and from where to accept datagrams (SPEC LN9). */
+import { unzoned } from "../../../protocol/configuration/address.ts"
 import type { ClusterConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import type { LinkId } from "../../core/step/events.ts"
@@ -39,10 +40,6 @@ export function sourcesOf(
 }
 
 export function sourceKey(link: LinkId, host: string, port: number): string {
-  const address = withoutScope(host)
+  const address = unzoned(host).address
   return link === "wan" ? address : `${address} ${port}`
-}
-
-export function withoutScope(host: string): string {
-  return host.split("%")[0] ?? host
 }

@@ -4,11 +4,11 @@
  */
 import { type BindOptions, createSocket, type RemoteInfo, type Socket } from "node:dgram"
 import { isIPv6 } from "node:net"
+import { unzoned } from "../../../protocol/configuration/address.ts"
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { codeOf } from "../../../protocol/result.ts"
 import type { LinkId } from "../../core/step/events.ts"
 import type { InterfaceId } from "../kernel/interface-watch.ts"
-import { withoutScope } from "./addresses.ts"
 import {
   filterSocket,
   type NativeSend,
@@ -121,7 +121,7 @@ export class LinkSocket {
 
   #open(): void {
     const { link, own, received, opened, log } = this.#options
-    const type = isIPv6(withoutScope(own.host)) ? "udp6" : "udp4"
+    const type = isIPv6(unzoned(own.host).address) ? "udp6" : "udp4"
     const socket = createSocket({ type, ipv6Only: type === "udp6", lookup: literalLookup(type) })
     this.#socket = socket
     socket.on("error", (cause) => this.#reopen(socket, cause))

@@ -10,10 +10,10 @@
  */
 import { createSocket, type Socket } from "node:dgram"
 import { isIPv6 } from "node:net"
+import { unzoned } from "../../../protocol/configuration/address.ts"
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import type { InterfaceId } from "../kernel/interface-watch.ts"
 import type { Native } from "../kernel/native.ts"
-import { withoutScope } from "./addresses.ts"
 import { filterSocket, openNativeSocket } from "./native-socket.ts"
 import type { FilterProgram } from "./socket-filter.ts"
 
@@ -37,7 +37,7 @@ export class PeerSocket {
     const { descriptor } = openNativeSocket(native, own, { trafficClass: "EF", device, peer })
     this.#native = native
     this.#descriptor = descriptor
-    this.#socket = createSocket(isIPv6(withoutScope(own.host)) ? "udp6" : "udp4")
+    this.#socket = createSocket(isIPv6(unzoned(own.host).address) ? "udp6" : "udp4")
     this.#socket.on("message", (bytes) => received(bytes))
     this.#socket.on("error", failed)
     this.#socket.bind({ fd: descriptor })

@@ -3,9 +3,8 @@
  * is queued. Reading beyond the end of a datagram also drops it.
  */
 import { isIPv6 } from "node:net"
-import { ipv6Groups } from "../../../protocol/configuration/address.ts"
+import { ipv6Groups, unzoned } from "../../../protocol/configuration/address.ts"
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
-import { withoutScope } from "./addresses.ts"
 
 /** Consecutive instructions, each a `struct sock_filter` of linux/filter.h. */
 export type FilterProgram = Buffer
@@ -59,7 +58,7 @@ export function passAnyOf(offset: number, values: readonly number[]): FilterProg
 
 /** Conditions that match datagrams from this address and, if given, from this port. */
 export function sentFrom({ host }: UdpAddress, port: number | undefined): readonly FilterCondition[] {
-  const address = withoutScope(host)
+  const address = unzoned(host).address
   const groups = isIPv6(address) ? ipv6Groups(address) : undefined
   const source = groups === undefined ? sourceOfIpv4(address) : sourceOfIpv6(groups)
   if (port === undefined) return source

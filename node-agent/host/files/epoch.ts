@@ -8,7 +8,7 @@
  * that across hosts). A new epoch is on disk before the caller may act.
  */
 import { closeSync, readFileSync } from "node:fs"
-import { codeOf, reasonOf } from "../../../protocol/result.ts"
+import { reasonOf, unlessMissing } from "../../../protocol/result.ts"
 import { compareActivations, isActivationEpoch } from "../../core/replicated/activation-epoch.ts"
 import { takeLock } from "./lock.ts"
 import { replaceFileNow } from "./replace.ts"
@@ -53,10 +53,5 @@ function raise(path: string, epoch: string): EpochOutcome {
 
 /** `0` if no epoch has been recorded yet. */
 function readRecorded(path: string): string {
-  try {
-    return readFileSync(path, "utf8").trim()
-  } catch (cause) {
-    if (codeOf(cause) === "ENOENT") return "0"
-    throw cause
-  }
+  return unlessMissing(() => readFileSync(path, "utf8").trim()) ?? "0"
 }

@@ -11,6 +11,7 @@
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { open, rename, writeFile } from "node:fs/promises"
 import { dirname } from "node:path"
+import { attempt } from "../../../protocol/result.ts"
 
 export interface Replacement {
   readonly mode: number
@@ -57,12 +58,7 @@ export async function replaceFile(
  * read-only file system.
  */
 export function removeQuietly(path: string): boolean {
-  try {
-    rmSync(path, { force: true })
-    return true
-  } catch {
-    return false
-  }
+  return attempt(() => rmSync(path, { force: true })) === undefined
 }
 
 export async function syncDirectory(file: string): Promise<void> {

@@ -2,7 +2,7 @@
  * Decodes text files as editors save them: UTF-8 or UTF-16, with or without a byte order mark, with Windows
  * or Unix line endings. Every hand-written file is read through this module.
  */
-import { err, ok, type Result } from "../../../protocol/result.ts"
+import { err, ok, type Result, tryOr } from "../../../protocol/result.ts"
 
 /** The text without its byte order mark. The error says how to save the file, and never shows its content. */
 export function decodeText(bytes: Uint8Array): Result<string, string> {
@@ -43,12 +43,8 @@ function encodingOf([first, second]: Uint8Array): string {
 }
 
 function decoded(bytes: Uint8Array, encoding: string): string | undefined {
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes)
-  } catch {
-    // Thrown only for bytes that are not in this encoding.
-    return undefined
-  }
+  // Throws only for bytes that are not in this encoding.
+  return tryOr(() => new TextDecoder(encoding, { fatal: true }).decode(bytes), undefined)
 }
 
 function invalidLine(bytes: Uint8Array): number {

@@ -24,7 +24,7 @@ const content = v.tuple([v.string(), v.string(), v.number(), v.number()])
 
 export function writeToken({ cluster, host, port, expires, secret }: Invitation): string {
   const body = Buffer.concat([secret, Buffer.from(JSON.stringify([cluster, host, port, expires]))])
-  return prefix + Buffer.concat([sumOf(body), body]).toString("base64url")
+  return prefix + withChecksum(body)
 }
 
 /** The error never contains the token. */
@@ -32,14 +32,24 @@ export function readToken(text: string): Result<Invitation, string> {
   const token = text.trim()
   if (!token.startsWith(prefix))
     return err(`a token starts with ${prefix}; copy the whole command that the other node printed`)
-  const bytes = Buffer.from(token.slice(prefix.length), "base64url")
-  const [sum, body] = [bytes.subarray(0, sumBytes), bytes.subarray(sumBytes)]
-  if (!sum.equals(sumOf(body))) return err("the token is incomplete or corrupted; copy it again")
+  const body = checkedBody(token.slice(prefix.length))
+  if (body === undefined) return err("the token is incomplete or corrupted; copy it again")
   const [cluster, host, port, expires] = v.parse(
     content,
     JSON.parse(body.subarray(secretBytes).toString("utf8")),
   )
   return ok({ cluster, host, port, expires, secret: new Uint8Array(body.subarray(0, secretBytes)) })
+}
+
+export function withChecksum(body: Buffer): string {
+  return Buffer.concat([sumOf(body), body]).toString("base64url")
+}
+
+/** `undefined` if the text of `withChecksum` was not copied exactly. */
+export function checkedBody(text: string): Buffer | undefined {
+  const bytes = Buffer.from(text, "base64url")
+  const body = bytes.subarray(sumBytes)
+  return bytes.subarray(0, sumBytes).equals(sumOf(body)) ? body : undefined
 }
 
 function sumOf(body: Uint8Array): Buffer {

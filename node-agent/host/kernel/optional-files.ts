@@ -3,28 +3,16 @@
  * been written yet. Not for files where "unreadable" must be told from "missing".
  */
 import { accessSync, readdirSync, readFileSync } from "node:fs"
+import { attempt, tryOr } from "../../../protocol/result.ts"
 
 export function readOptional(path: string, encoding: BufferEncoding = "utf8"): string | undefined {
-  try {
-    return readFileSync(path, encoding)
-  } catch {
-    return undefined
-  }
+  return tryOr(() => readFileSync(path, encoding), undefined)
 }
 
 export function listOptional(directory: string): readonly string[] {
-  try {
-    return readdirSync(directory)
-  } catch {
-    return []
-  }
+  return tryOr(() => readdirSync(directory), [])
 }
 
 export function canAccess(path: string, mode: number): boolean {
-  try {
-    accessSync(path, mode)
-    return true
-  } catch {
-    return false
-  }
+  return attempt(() => accessSync(path, mode)) === undefined
 }

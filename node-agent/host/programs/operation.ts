@@ -17,7 +17,7 @@
 import { spawn } from "node:child_process"
 import { closeSync, openSync, readFileSync, statSync } from "node:fs"
 import { join } from "node:path"
-import { reasonOf } from "../../../protocol/result.ts"
+import { attempt, reasonOf, tryOr } from "../../../protocol/result.ts"
 import { type AdjustedInstant, adjustedInstant, elapsed } from "../../../protocol/units.ts"
 import { createPrivateDirectory } from "../files/lease.ts"
 import { removeQuietly, replaceFileNow } from "../files/replace.ts"
@@ -153,12 +153,7 @@ export function forgetOperation(directory: string, id: string): void {
  * cannot be created.
  */
 export function revokeOperation(directory: string, id: string): boolean {
-  try {
-    closeSync(openSync(pidPath(directory, id), "wx", 0o600))
-    return true
-  } catch {
-    return false
-  }
+  return attempt(() => closeSync(openSync(pidPath(directory, id), "wx", 0o600))) === undefined
 }
 
 /** The command line that records its PID, checks its deadline and execs the program. */
@@ -192,13 +187,10 @@ function wrapped({
 /** Returns the reason if the record cannot be written, otherwise `undefined`. */
 function writeRecord(directory: string, record: OperationRecord): string | undefined {
   const path = recordPath(directory, record.id)
-  try {
+  return attempt(() => {
     createPrivateDirectory(directory)
     replaceFileNow(path, JSON.stringify(record), { mode: 0o600, survives: "nothing" })
-    return undefined
-  } catch (cause) {
-    return reasonOf(cause)
-  }
+  })
 }
 
 /**
@@ -236,11 +228,7 @@ function unwrapped(outcome: Outcome, pidFile: string): Outcome {
 }
 
 function isEmpty(path: string): boolean {
-  try {
-    return statSync(path).size === 0
-  } catch {
-    return false
-  }
+  return tryOr(() => statSync(path).size === 0, false)
 }
 
 function notBegun(reason: string): Outcome {

@@ -1,5 +1,4 @@
 /** The outcome of running a program: it exits, times out or is cancelled. */
-
 import type { ChildProcess } from "node:child_process"
 import { endings } from "../../../protocol/public-phrases.ts"
 import { type Millis, millis } from "../../../protocol/units.ts"

@@ -4,6 +4,7 @@
  */
 
 import { readdirSync, readFileSync } from "node:fs"
+import { tryOr } from "../../../protocol/result.ts"
 import { readOptional } from "../kernel/optional-files.ts"
 import { pollUntil } from "../kernel/waiting/poll.ts"
 
@@ -50,12 +51,8 @@ export function parseStat(line: string): ProcessStat | undefined {
 
 /** Returns `undefined` if there is no such process. */
 export function readStat(pid: number): ProcessStat | undefined {
-  try {
-    return parseStat(readFileSync(`/proc/${pid}/stat`, "utf8"))
-  } catch {
-    // The process has exited.
-    return undefined
-  }
+  // The process may have exited.
+  return tryOr(() => parseStat(readFileSync(`/proc/${pid}/stat`, "utf8")), undefined)
 }
 
 /** The running processes of a group. */
@@ -93,11 +90,7 @@ export async function endGroup(group: number, grace = terminationGrace): Promise
 
 /** A negative target is a group. Returns `false` if no such process exists. */
 export function sendSignal(target: number, signal: NodeJS.Signals | 0): boolean {
-  try {
-    return process.kill(target, signal)
-  } catch {
-    return false
-  }
+  return tryOr(() => process.kill(target, signal), false)
 }
 
 async function isGroupEmpty(group: number, timeout: number): Promise<boolean> {

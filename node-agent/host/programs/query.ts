@@ -2,7 +2,6 @@
  * One run of a program that changes nothing, such as a monitor. Unlike an operation it needs no record, and
  * its caller does not wait for processes that survive the time limit.
  */
-
 import { spawn } from "node:child_process"
 import type { Readable } from "node:stream"
 import { endings } from "../../../protocol/public-phrases.ts"

@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process"
 import { existsSync, readFileSync } from "node:fs"
 import { createRequire } from "node:module"
 import { join } from "node:path"
+import { tryOr } from "../../../protocol/result.ts"
 
 export type WorkerdTrial =
   | { readonly kind: "absent" }
@@ -17,12 +18,8 @@ export function packagedWorkerd(): string | undefined {
 }
 
 export function findWorkerd(): string | undefined {
-  try {
-    return packagedWorkerd() ?? createRequire(import.meta.url)("workerd").default
-  } catch {
-    // npm has not installed the package, or its binary for this platform.
-    return undefined
-  }
+  // npm may not have installed the package, or its binary for this platform.
+  return tryOr(() => packagedWorkerd() ?? createRequire(import.meta.url)("workerd").default, undefined)
 }
 
 /** In ms. */

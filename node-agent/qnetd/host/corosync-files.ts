@@ -1,5 +1,6 @@
 /** The corosync.conf of each cluster that the service knows, reread whenever it is needed. */
 import { readFileSync } from "node:fs"
+import { tryOr } from "../../../protocol/result.ts"
 import { type CorosyncConfiguration, readCorosyncConf } from "./corosync-conf.ts"
 
 export class CorosyncFiles {
@@ -25,10 +26,6 @@ export class CorosyncFiles {
 
 /** Undefined if the file is missing or not valid. Callers report that they could not check it. */
 export function corosyncConfAt(path: string): CorosyncConfiguration | undefined {
-  try {
-    const read = readCorosyncConf(readFileSync(path, "utf8"))
-    return read.kind === "ok" ? read.value : undefined
-  } catch {
-    return undefined
-  }
+  const read = tryOr(() => readCorosyncConf(readFileSync(path, "utf8")), undefined)
+  return read?.kind === "ok" ? read.value : undefined
 }

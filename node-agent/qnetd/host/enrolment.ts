@@ -6,15 +6,16 @@
  * All nodes share a secret, as they share Corosync's `authkey`. The key of each node is derived from it, so
  * the witness knows the keys of all nodes after one registration.
  */
-import { createHash, createPrivateKey, hkdfSync, randomBytes } from "node:crypto"
+import { createPrivateKey, hkdfSync, randomBytes } from "node:crypto"
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
 import { parseJsonAs } from "../../../protocol/json.ts"
-import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
+import { caught, err, ok, type Result, unlessMissing } from "../../../protocol/result.ts"
 import { nameSchema, wholeSchema, witnessIdSchema } from "../../../protocol/witness/schemas.ts"
 import { type NodeKey, readSecret } from "../../host/files/key.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
+import { checkedBody, withChecksum } from "../../host/joining/token.ts"
 
 export const enrolmentSchema = v.object({
   format: v.literal(1),
@@ -68,16 +69,14 @@ export function writeEnrolment(
     present.kind === "ok" ? parseJsonAs(enrolmentSchema, present.value)?.corosync_cluster : undefined
   if (owner !== undefined && owner !== enrolment.corosync_cluster)
     return err(`${path}: belongs to the Corosync cluster ${owner}; delete it if that cluster is gone`)
-  try {
+  return caught(`${path}: cannot be written`, () => {
     mkdirSync(directory, { recursive: true, mode: 0o755 })
     const text = `${JSON.stringify(enrolment, null, 2)}\n`
     replaceFileNow(path, text, { mode: 0o400, survives: "replacement" })
     if (replaced !== undefined && replaced.cluster !== enrolment.cluster)
       rmSync(join(directory, `${replaced.cluster}${ending}`))
-    return ok(path)
-  } catch (cause) {
-    return err(`${path}: cannot be written: ${reasonOf(cause)}`)
-  }
+    return path
+  })
 }
 
 /**
@@ -87,14 +86,12 @@ export function writeEnrolment(
 export function pendingSecret(directory: string, corosyncCluster: string): Result<string, string> {
   const path = pendingPath(directory, corosyncCluster)
   if (existsSync(path)) return readSecret(path)
-  try {
+  return caught(`${path}: cannot be written`, () => {
     const secret = randomBytes(32).toString("base64url")
     mkdirSync(directory, { recursive: true, mode: 0o755 })
     replaceFileNow(path, secret, { mode: 0o400, survives: "replacement" })
-    return ok(secret)
-  } catch (cause) {
-    return err(`${path}: cannot be written: ${reasonOf(cause)}`)
-  }
+    return secret
+  })
 }
 
 export function forgetPendingSecret(directory: string, corosyncCluster: string): void {
@@ -106,21 +103,14 @@ function pendingPath(directory: string, corosyncCluster: string): string {
 }
 
 function namesIn(directory: string): readonly string[] {
-  try {
-    return readdirSync(directory).filter((name) => name.endsWith(ending))
-  } catch (cause) {
-    if (codeOf(cause) === "ENOENT") return []
-    throw cause
-  }
+  return unlessMissing(() => readdirSync(directory).filter((name) => name.endsWith(ending))) ?? []
 }
 
 const prefix = "qbq1"
-const sumBytes = 3
 
 /** The token that an operator copies to the other nodes. It contains the secret. */
 export function writeToken(enrolment: Enrolment): string {
-  const body = Buffer.from(JSON.stringify(enrolment))
-  return prefix + Buffer.concat([sumOf(body), body]).toString("base64url")
+  return prefix + withChecksum(Buffer.from(JSON.stringify(enrolment)))
 }
 
 /** The error never contains the token. */
@@ -129,14 +119,8 @@ export function readToken(text: string): Result<Enrolment, string> {
     return err(
       `a token begins with ${prefix}; copy the whole command that \`quorumbeat qnetd register\` printed`,
     )
-  const bytes = Buffer.from(text.slice(prefix.length), "base64url")
-  const [sum, body] = [bytes.subarray(0, sumBytes), bytes.subarray(sumBytes)]
-  const enrolment = sum.equals(sumOf(body)) ? parseJsonAs(enrolmentSchema, body.toString("utf8")) : undefined
+  const enrolment = parseJsonAs(enrolmentSchema, checkedBody(text.slice(prefix.length))?.toString("utf8"))
   return enrolment === undefined ? err("the token is incomplete or corrupted; copy it again") : ok(enrolment)
-}
-
-function sumOf(body: Buffer): Buffer {
-  return createHash("sha256").update(body).digest().subarray(0, sumBytes)
 }
 
 /** In PKCS #8 form, an Ed25519 private key is this prefix followed by its 32 bytes (RFC 8410). */

@@ -1,7 +1,7 @@
 /** Counts the starts of this program, so that the witness can tell which one is later. */
 import { mkdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
-import { codeOf } from "../../../protocol/result.ts"
+import { unlessMissing } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 
@@ -19,11 +19,6 @@ export function raiseIncarnation(directory: string, cluster: string, node: numbe
 }
 
 function storedIn(path: string): number {
-  try {
-    const stored = Number(readFileSync(path, "utf8"))
-    return Number.isSafeInteger(stored) ? stored : 0
-  } catch (cause) {
-    if (codeOf(cause) === "ENOENT") return 0
-    throw cause
-  }
+  const stored = Number(unlessMissing(() => readFileSync(path, "utf8")))
+  return Number.isSafeInteger(stored) ? stored : 0
 }

@@ -109,7 +109,7 @@ export interface VoteState {
   readonly quiet: Millis
 }
 
-export function initialVote(options: VoteOptions, now: Instant): VoteState {
+export function startVote(options: VoteOptions, now: Instant): VoteState {
   return {
     options,
     partition: undefined,

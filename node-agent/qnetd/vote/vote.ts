@@ -19,7 +19,7 @@ import { decide, decisionFrom, isWithdrawn } from "./decision.ts"
 import { checksumOf, needsLease, nodelistOf } from "./nodelist.ts"
 import { keepsVote, type Partition } from "./partition.ts"
 import { hasQuorum, noteFailure, noteReply, type Post, post, postAt } from "./posts.ts"
-import { initialVote, postingNow, sameCorosyncRing, type VoteOptions, type VoteState } from "./state.ts"
+import { postingNow, sameCorosyncRing, type VoteState } from "./state.ts"
 
 export type { Decision, VoteOptions, VoteState } from "./state.ts"
 
@@ -49,13 +49,11 @@ export type VoteEffect =
   /** Must reach Corosync immediately. Sent for each new ring and each later change. */
   | { readonly kind: "answer"; readonly ring: Partition["ring"]; readonly vote: "ack" | "nack" }
 
+export { startVote } from "./state.ts"
+
 export interface VoteStep {
   readonly state: VoteState
   readonly effects: readonly VoteEffect[]
-}
-
-export function startVote(options: VoteOptions, now: Instant): VoteState {
-  return initialVote(options, now)
 }
 
 export function step(before: VoteState, event: VoteEvent, now: Instant): VoteStep {

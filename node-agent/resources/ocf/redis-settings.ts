@@ -4,6 +4,7 @@
  */
 import { globSync, readFileSync, statSync } from "node:fs"
 import { resolve } from "node:path"
+import { tryOr } from "../../../protocol/result.ts"
 
 /** Ends files that include each other. */
 const filesMax = 256
@@ -31,12 +32,8 @@ export function readRedisSettings(path: string, directory: string): ReadonlyMap<
 const line = /^[ \t]*([\w-]+)[ \t]+([^ \t\r\n"']*(?:"(?:\\.|[^"\\\n])*"|'(?:\\'|[^'\n])*')?)/gm
 
 function textOf(file: string): string {
-  try {
-    return statSync(file).isFile() ? readFileSync(file, "latin1") : ""
-  } catch {
-    // Redis cannot read the file either, and its start reports that.
-    return ""
-  }
+  // If the file is unreadable, the start of Redis reports that.
+  return tryOr(() => (statSync(file).isFile() ? readFileSync(file, "latin1") : ""), "")
 }
 
 const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", b: "\b", a: "\x07" }

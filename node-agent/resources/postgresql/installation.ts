@@ -1,6 +1,7 @@
 /** Finds the binaries, configuration and log for a data directory, in the layouts of Debian and RHEL. */
 import { existsSync, realpathSync } from "node:fs"
 import { dirname, join, resolve } from "node:path"
+import { tryOr } from "../../../protocol/result.ts"
 import { entriesOf } from "./data/layout.ts"
 import type { PostgresqlResource } from "./description.ts"
 import { readOwned } from "./owner.ts"
@@ -157,12 +158,8 @@ function dataNamedIn(file: string, depth = 0): readonly string[] {
 }
 
 function dataIncludedFrom(file: string, depth: number): readonly string[] {
-  try {
-    return dataNamedIn(file, depth)
-  } catch {
-    // PostgreSQL reports an unreadable file, and it may belong to another cluster.
-    return []
-  }
+  // PostgreSQL reports an unreadable file, and it may belong to another cluster.
+  return tryOr(() => dataNamedIn(file, depth), [])
 }
 
 function realPath(path: string): string {

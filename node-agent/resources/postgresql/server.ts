@@ -7,6 +7,7 @@ import { spawn } from "node:child_process"
 import { readdirSync, readlinkSync, realpathSync } from "node:fs"
 import { basename, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
+import { tryOr } from "../../../protocol/result.ts"
 import { listOptional, readOptional } from "../../host/kernel/optional-files.ts"
 import { readStat, sendSignal } from "../../host/programs/processes.ts"
 import { readOwned } from "./owner.ts"
@@ -193,19 +194,11 @@ function isServer(pid: number): boolean {
 }
 
 function linkOf(pid: number, name: string): string {
-  try {
-    return readlinkSync(`/proc/${pid}/${name}`)
-  } catch {
-    // The process has exited, or is a kernel thread.
-    return ""
-  }
+  // The process may have exited, or be a kernel thread.
+  return tryOr(() => readlinkSync(`/proc/${pid}/${name}`), "")
 }
 
 function realPathOf(data: string): string {
-  try {
-    return realpathSync(data)
-  } catch {
-    // The data directory does not exist yet, so no process uses it.
-    return data
-  }
+  // If the data directory does not exist yet, no process uses it.
+  return tryOr(() => realpathSync(data), data)
 }

@@ -6,7 +6,6 @@
  * systemd starts the unit, so the unit does not inherit variables. It reads them, including the epoch, from
  * the file `<runtime dir>/<service>.env` with `EnvironmentFile=`.
  */
-
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"

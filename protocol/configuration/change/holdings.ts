@@ -2,6 +2,7 @@
  * Which service holds which resource, and what a change does to that (SPEC LC27). Leases and fencing are per
  * service, so they do not keep two services from holding one address or disk under different versions.
  */
+import { fnv1a } from "../../bytes.ts"
 import type { NodeId, ServiceName, Ticket } from "../../units.ts"
 import type { CloneConfig, ClusterConfig, ResourceConfig, ServiceConfig } from "../cluster.ts"
 import { type Kinds, kindIn, withPointers } from "../kind.ts"
@@ -96,7 +97,8 @@ function holdingsIn(config: ClusterConfig, kinds: Kinds): readonly Holding[] {
     withPointers(service).map((resource) => ({
       service: service.name,
       resource: resource.name,
-      keys: occupiedBy(resource, kinds).map(hashOf),
+      // Durable records hold the hash. A collision only makes a change wait for a stop.
+      keys: occupiedBy(resource, kinds).map(fnv1a),
       nodes: config.nodes
         .filter((node) => service.nodes.includes(node.id) && appliesTo(resource, node))
         .map(({ id }) => id),
@@ -111,11 +113,4 @@ function holdingsIn(config: ClusterConfig, kinds: Kinds): readonly Holding[] {
 function occupiedBy(resource: ResourceConfig, kinds: Kinds): readonly string[] {
   const kind = kindIn(kinds, resource)
   return kind.occupies?.(resource) ?? kind.identities(resource).flatMap(({ value }) => value ?? [])
-}
-
-/** FNV-1a. Durable records hold the result. A collision only makes a change wait for a stop. */
-function hashOf(text: string): number {
-  let hash = 0x811c9dc5
-  for (let at = 0; at < text.length; at += 1) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193)
-  return hash >>> 0
 }

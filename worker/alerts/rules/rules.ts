@@ -19,7 +19,7 @@ import { type ConfigPath, dotted, nearest } from "../../../protocol/configuratio
 import { type LocatedError, readToml, withPlaces } from "../../../protocol/configuration/toml/toml.ts"
 import { catalogue, knownEntry } from "../../../protocol/events/catalogue.ts"
 import { listOf } from "../../../protocol/list.ts"
-import { err, ok, type Result } from "../../../protocol/result.ts"
+import { attempt, err, ok, type Result } from "../../../protocol/result.ts"
 import { millis } from "../../../protocol/units.ts"
 import { severitySchema } from "../../../protocol/witness/schemas.ts"
 import { nameSetting } from "../receivers/kind.ts"
@@ -300,10 +300,5 @@ function refused(path: ConfigPath, url: string, policy: TargetPolicy): readonly 
 }
 
 function isZone(zone: string): boolean {
-  try {
-    new Intl.DateTimeFormat("en", { timeZone: zone })
-    return true
-  } catch {
-    return false
-  }
+  return attempt(() => new Intl.DateTimeFormat("en", { timeZone: zone })) === undefined
 }

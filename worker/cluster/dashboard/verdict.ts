@@ -6,6 +6,7 @@
 import { answers, type Condition } from "../../../protocol/losses.ts"
 import { remedyIn } from "../../../protocol/released-texts.ts"
 import { command, fixOf, remedy } from "../../../protocol/remedy.ts"
+import { upperFirst } from "../../../protocol/wording.ts"
 import type { Problem, ServiceRow, Verdict } from "../../dashboard/overview.ts"
 import { conditionOfState } from "../../dashboard/overview.ts"
 import { agoText, sinceText } from "../../dashboard/words.ts"
@@ -105,11 +106,9 @@ function wordsOfProblems(condition: Condition, [first, ...problems]: readonly Pr
   if (first === undefined)
     return { condition, sentence: condition === "healthy" ? "The nodes report no fault." : "", problems }
   // Names keep their case.
-  const text = first.text.replace(/^(node|site|service|if|the|no|a) /, (word) => word.replace(/./, capital))
+  const text = first.text.replace(/^(node|site|service|if|the|no|a) /, upperFirst)
   return { condition, sentence: `${text}.`, fix: first.fix, commands: first.commands, problems }
 }
-
-const capital = (letter: string): string => letter.toUpperCase()
 
 function observedWords(sources: Sources, kind: Verdict["kind"], services: readonly ServiceRow[]): Words {
   const { sites, incidents } = sources

@@ -3,7 +3,7 @@ import type { Remedy } from "../../../protocol/remedy.ts"
 import { type Child, type Element, h } from "../element.ts"
 import { icon } from "../icons.ts"
 import type { Problem, Verdict } from "../overview.ts"
-import { badge } from "../pages/parts.ts"
+import { badge, withCode } from "../pages/parts.ts"
 import { agoText } from "../words.ts"
 import { answerLooks, classes, conditionLooks, type Shown, shown } from "./looks.ts"
 
@@ -60,11 +60,6 @@ export function withCommands({ fix, commands = [] }: Remedy, style?: string): re
     h("code", { class: style }, first),
     ...withCommands({ fix: after.slice(marks), commands: others }, style),
   ]
-}
-
-/** The advice of `quorumbeat explain` has its commands and keys in backticks. */
-function withCode(text: string): readonly Child[] {
-  return text.split(/`([^`]+)`/).map((part, index) => (index % 2 === 1 ? h("code", null, part) : part))
 }
 
 /** In the order of the list. */

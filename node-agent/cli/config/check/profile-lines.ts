@@ -1,5 +1,4 @@
 /** What the profile `fast` requires and costs, for `quorumbeat config check`. */
-
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { fastProfile, linkThresholdsOf } from "../../../../protocol/configuration/profiles.ts"
 import { gateLoss, slowdownMax } from "../../../../protocol/handover.ts"

@@ -1,6 +1,7 @@
 /** Finds the files of an `include`, also if the configuration was copied from another machine. */
 import { readdirSync, statSync } from "node:fs"
 import { dirname, isAbsolute, join, resolve } from "node:path"
+import { tryOr } from "../../../../protocol/result.ts"
 import { inputFailure, type Place } from "../draft.ts"
 
 export const usualDirectory = "/etc/keepalived"
@@ -94,10 +95,6 @@ function shapeOf(part: string, place: Place): RegExp {
 
 /** A pipe or a device is neither, because reading it might never end. */
 function kindOf(path: string): "file" | "directory" | undefined {
-  try {
-    const stat = statSync(path)
-    return stat.isFile() ? "file" : stat.isDirectory() ? "directory" : undefined
-  } catch {
-    return undefined
-  }
+  const stat = tryOr(() => statSync(path), undefined)
+  return stat?.isFile() ? "file" : stat?.isDirectory() ? "directory" : undefined
 }

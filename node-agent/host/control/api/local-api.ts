@@ -10,6 +10,7 @@ import { dirname, join } from "node:path"
 import { setImmediate as afterInput, setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
+import { tryOr } from "../../../../protocol/result.ts"
 import {
   type AdjustedInstant,
   elapsed,
@@ -368,11 +369,7 @@ function age(at: AdjustedInstant): number {
 
 /** `undefined` if the header is not percent-encoded. */
 function userOf({ headers }: ReceivedRequest): string | undefined {
-  try {
-    return decodeURIComponent(String(headers[userHeader] ?? ""))
-  } catch {
-    return undefined
-  }
+  return tryOr(() => decodeURIComponent(String(headers[userHeader] ?? "")), undefined)
 }
 
 function answer(response: ServerResponse, status: number, body: object): void {

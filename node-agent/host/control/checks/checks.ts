@@ -4,7 +4,6 @@
  * Each run is an operation, so the next control process finds and kills one that hangs. The records have
  * their own directory, because no service has to wait for that.
  */
-
 import { randomUUID } from "node:crypto"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"

@@ -4,7 +4,6 @@
  * Options go to standard input as `name=value` lines, so no secret appears on a command line. The exit status
  * is the answer. Secrets are removed from the agent's output before it is shown.
  */
-
 import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
 import { endings } from "../../../../protocol/public-phrases.ts"
 import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"

@@ -2,7 +2,6 @@
  * The clones on this node (SPEC S29): services that run on all their nodes at the same time. The core decides
  * whether they should run. This file restarts them after a failure and reports their state to the core.
  */
-
 import { canonicalJson } from "../../../../protocol/canonical.ts"
 import type { CloneConfig, ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"

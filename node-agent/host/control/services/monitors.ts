@@ -5,7 +5,6 @@
  * resource has failed only after `monitor_failures` consecutive failed checks, which are repeated quickly. A
  * resource that is definitely stopped, or that failed because of an obstacle, is reported immediately.
  */
-
 import { setTimeout as sleep } from "node:timers/promises"
 import { defaults } from "../../../../protocol/configuration/profiles.ts"
 import { endings } from "../../../../protocol/public-phrases.ts"

@@ -2,7 +2,6 @@
  * One pointer on this node (SPEC PT). While the service runs here, it is set, checked and repaired. On every
  * node of the service, its access is probed. One verb runs at a time, and no caller ever waits for one.
  */
-
 import { join } from "node:path"
 import type { ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { endings } from "../../../../protocol/public-phrases.ts"

@@ -1,6 +1,6 @@
 /** Reads from the kernel which addresses the path to a server needs (SPEC W25). Throws `NativeFailure`. */
 import { sameBytes } from "../../../../protocol/bytes.ts"
-import { addressBytes, addressText, unzoned, zoned } from "../../../../protocol/configuration/address.ts"
+import { addressBytes, addressText, zoned } from "../../../../protocol/configuration/address.ts"
 import type { Path } from "../../../../protocol/frames/paths.ts"
 import { addressEntries, nameOfIndex, samePrefix } from "../../kernel/interface.ts"
 import type { Native } from "../../kernel/native.ts"
@@ -16,8 +16,8 @@ export interface Target {
 
 /** The path in use, then those that are left without its source address. Empty without a route. */
 export function pathsTo(native: Native, { address, from, lastSource }: Target): readonly Omit<Path, "to">[] {
-  const destination = bytesOf(address)
-  const bound = from === undefined ? undefined : bytesOf(from)
+  const destination = addressBytes(address)
+  const bound = from === undefined ? undefined : addressBytes(from)
   const hop = nextHopTo(native, destination, bound?.length === destination.length ? bound : undefined)
   if (hop === undefined) return []
   const server = addressText(destination)
@@ -39,7 +39,7 @@ export function pathsTo(native: Native, { address, from, lastSource }: Target): 
 
 /** An own address to connect from, if the kernel would choose a virtual IP. */
 export function ownSourceFor(native: Native, address: string): string | undefined {
-  const destination = bytesOf(address)
+  const destination = addressBytes(address)
   const hop = nextHopTo(native, destination)
   if (hop?.source === undefined || hop.isLocal || !isVirtual(native, hop.source)) return undefined
   const neighbours = [hop.source, hop.gateway ?? destination]
@@ -61,8 +61,4 @@ export function ownEntries(native: Native) {
 
 function isVirtual(native: Native, address: Uint8Array): boolean {
   return addressEntries(native).some(({ bytes, origin }) => origin === "agent" && sameBytes(bytes, address))
-}
-
-function bytesOf(address: string): Uint8Array {
-  return addressBytes(unzoned(address).address)
 }

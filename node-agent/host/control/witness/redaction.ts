@@ -6,7 +6,6 @@
  * - A *sentence* comes from the core, which quotes a report only after a colon or in brackets. The rest of
  *   the sentence from there is treated as a report.
  */
-
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { type EventKind, entryOfKind } from "../../../../protocol/events/catalogue.ts"
 import { asides, endings, leads } from "../../../../protocol/public-phrases.ts"

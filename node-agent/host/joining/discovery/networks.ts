@@ -52,19 +52,15 @@ function broadcastOf({ address, netmask }: NetworkInterfaceInfo): string | undef
 
 /** Whether an address is on a directly connected network, with no router in between. */
 export function isNeighbour(address: string, interfaces: Interfaces = networkInterfaces()): boolean {
-  const bytes = bytesOf(address)
+  const bytes = addressBytes(address)
   return Object.values(interfaces).some((addresses = []) =>
     addresses.some((own) => {
-      const [base, mask] = [bytesOf(own.address), bytesOf(own.netmask)]
+      const [base, mask] = [addressBytes(own.address), addressBytes(own.netmask)]
       const isSame = (part: number, index: number): boolean =>
         ((bytes[index] ?? 0) & part) === ((base[index] ?? 0) & part)
       return base.length === bytes.length && mask.every(isSame)
     }),
   )
-}
-
-function bytesOf(address: string): Uint8Array {
-  return addressBytes(address.split("%")[0] ?? "")
 }
 
 const devicesDirectory = "/sys/class/net"

@@ -12,7 +12,7 @@ import {
 } from "node:crypto"
 import { readFileSync } from "node:fs"
 import { isIP } from "node:net"
-import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
+import { err, ok, type Result, reasonOf, tryOr } from "../../../../protocol/result.ts"
 import { type NodeKey, readSecret } from "../../files/key.ts"
 import { removeQuietly, replaceFileNow } from "../../files/replace.ts"
 import { wallNow } from "../../kernel/clock.ts"
@@ -34,24 +34,18 @@ const validDays = 3_650
 export function readCertificate(files: CertificateFiles): Result<Certificate, string> {
   const key = readSecret(files.certificateKey)
   if (key.kind === "error") return key
-  let privateKey: KeyObject
-  try {
-    privateKey = createPrivateKey(key.value)
-  } catch {
+  const privateKey = tryOr(() => createPrivateKey(key.value), undefined)
+  if (privateKey === undefined)
     return err(`${files.certificateKey}: expected a private key as PEM, without a passphrase`)
-  }
   let chain: string
   try {
     chain = readFileSync(files.certificate, "latin1")
   } catch (cause) {
     return err(`${files.certificate}: cannot be read: ${reasonOf(cause)}`)
   }
-  let leaf: X509Certificate
-  try {
-    leaf = new X509Certificate(chain)
-  } catch {
+  const leaf = tryOr(() => new X509Certificate(chain), undefined)
+  if (leaf === undefined)
     return err(`${files.certificate}: expected a certificate as PEM (-----BEGIN CERTIFICATE-----)`)
-  }
   if (!leaf.checkPrivateKey(privateKey))
     return err(`${files.certificateKey} is not the key of the first certificate in ${files.certificate}`)
   return ok({ leaf, chain, privateKey: pemOf(privateKey) })

@@ -3,7 +3,7 @@
  * status, because the database still serves its clients and a failover would not help.
  */
 import { realpathSync } from "node:fs"
-import { reasonOf } from "../../../../protocol/result.ts"
+import { attempt, reasonOf } from "../../../../protocol/result.ts"
 import { admitsExactly, entryFor, localLoginProblem, passwordStatement, withNodes } from "../admission.ts"
 import type { Instance } from "../instance.ts"
 import { assertEditable, editOwned, readOwned } from "../owner.ts"
@@ -130,12 +130,7 @@ function isKeptByOperator(instance: Instance, file: string): boolean {
 }
 
 function whyNotEditable({ owner }: Instance, file: string): string | undefined {
-  try {
-    assertEditable(owner, realpathSync(file))
-    return undefined
-  } catch (cause) {
-    return reasonOf(cause)
-  }
+  return attempt(() => assertEditable(owner, realpathSync(file)))
 }
 
 function hbaAdvice({ owner, options }: Instance): string {

@@ -6,7 +6,7 @@
  */
 import { readlinkSync, statSync } from "node:fs"
 import { dirname, join } from "node:path"
-import { reasonOf } from "../../../../protocol/result.ts"
+import { reasonOf, tryOr } from "../../../../protocol/result.ts"
 import { pendingRestart } from "../../../core/step/replica.ts"
 import { settingsInFiles } from "../adoption/server-settings.ts"
 import { nextStart } from "../adoption/start-settings.ts"
@@ -148,10 +148,6 @@ export class PendingRestart {
 
 /** A package upgrade replaces the binary of a running server. */
 function isUpgraded(pid: number | undefined): boolean {
-  try {
-    return readlinkSync(`/proc/${pid}/exe`).endsWith(" (deleted)")
-  } catch {
-    // The server has exited.
-    return false
-  }
+  // The server may have exited.
+  return tryOr(() => readlinkSync(`/proc/${pid}/exe`).endsWith(" (deleted)"), false)
 }

@@ -1,7 +1,8 @@
 /** `<runtime dir>/<service>~<resource>.record`: what the next control process needs for a stop. */
-import { readFileSync } from "node:fs"
+import { parseJson } from "../../../../../protocol/json.ts"
 import { removeQuietly, replaceFileNow } from "../../../files/replace.ts"
 import { bootId } from "../../../kernel/machine-identity.ts"
+import { readOptional } from "../../../kernel/optional-files.ts"
 import type { StartedProcesses } from "../../../programs/started-processes.ts"
 
 export interface ResourceRecord {
@@ -17,13 +18,9 @@ export interface ResourceRecord {
 }
 
 export function readRecord(path: string): ResourceRecord {
-  try {
-    const { boot, ...record } = JSON.parse(readFileSync(path, "utf8"))
-    return boot === bootId() ? record : {}
-  } catch {
-    // Without a record, the resource is stopped once more.
-    return {}
-  }
+  // Without a record, the resource is stopped once more.
+  const { boot, ...record } = parseJson<ResourceRecord & { boot?: string }>(readOptional(path)) ?? {}
+  return boot === bootId() ? record : {}
 }
 
 export function writeRecord(path: string, record: ResourceRecord): void {
