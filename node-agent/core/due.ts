@@ -53,6 +53,7 @@ const table: readonly Row[] = [
   serviceDue.replicaSites,
   serviceDue.looks,
   serviceDue.commands,
+  serviceDue.orders,
   configurationDue.request,
   configurationDue.changes,
   configurationDue.relay,

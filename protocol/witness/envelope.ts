@@ -13,9 +13,14 @@ export interface Envelope {
 /** The longest document whose envelope, with label, nonce and tag, fits into a witness of any release. */
 export const relayedCharactersMax = documentCharactersMax - 64
 
-/** Bounds of all envelopes with high-water marks together, because each reply has them (SPEC W29). */
-export const markEnvelopesMax = 16
-export const marksCharactersMax = 6_000
+/** What the witness keeps for the nodes besides memos: high-water marks and standing orders (SPEC W29). */
+export const sealedLists = ["marks", "orders"] as const
+
+export type SealedList = (typeof sealedLists)[number]
+
+/** Bounds of all envelopes of one list together, because each reply has them. */
+export const listEnvelopesMax = 16
+export const listCharactersMax = 6_000
 
 export function formatEnvelope({ label, sealed }: Envelope): string {
   return `qb1.${label}.${sealed}`

@@ -9,6 +9,7 @@ import { assert } from "../../protocol/assert.ts"
 import { isSameData } from "../../protocol/canonical.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import { millis } from "../../protocol/units.ts"
+import { sealedLists } from "../../protocol/witness/envelope.ts"
 import { type ClaimId, restTtl } from "../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../alerts/incident.ts"
@@ -20,9 +21,9 @@ import { arbiterRules, type WitnessConfiguration } from "../arbiter/configuratio
 import { type CopyWatch, copiedNodes, noCopies, quietTime, screen } from "../arbiter/copies.ts"
 import type { LeaseEntry } from "../arbiter/lease-rules.ts"
 import { type Bindings, identify, withNodelist } from "../arbiter/machines.ts"
-import { type StoredMarks, withMarks } from "../arbiter/marks.ts"
 import { configurationInReply, registered } from "../arbiter/registration.ts"
 import { advanceRestore, heldKeepalive, type Restore } from "../arbiter/restore.ts"
+import { type StoredList, withList } from "../arbiter/sealed-lists.ts"
 import { type ArbiterState, type LastDocument, leaseSummaries } from "../arbiter/state.ts"
 import type { Backlog } from "./budget/backlog.ts"
 import { type Budget, sheddingOf } from "./budget/budget.ts"
@@ -47,7 +48,8 @@ export interface WitnessRecord {
   readonly restore?: Restore | undefined
   /** Only after the cluster was deleted (W24). */
   readonly deleted?: DeletedCluster | undefined
-  readonly marks?: StoredMarks | undefined
+  readonly marks?: StoredList | undefined
+  readonly orders?: StoredList | undefined
   readonly watch: Watch
   readonly meter: Meter
   /** As the cron trigger last brought it (A20). */
@@ -142,8 +144,10 @@ function decide(
   const { watch, events: silences } = checkSilence(noted.watch, configuration, now)
   const restore = advanceRestore(record.restore, arbitration, summaries, now)
   const mayWrite = sheddingOf(record, now) !== "reserve"
-  const marks = withMarks(record.marks, summaries, arbitration, mayWrite ? now : undefined)
-  const next = { ...record, leases, lastDocuments, copies, restore, marks, watch, meter: noted.meter }
+  const [marks, orders] = sealedLists.map((name) =>
+    withList(record[name], summaries, arbitration, mayWrite ? now : undefined, name),
+  )
+  const next = { ...record, leases, lastDocuments, copies, restore, marks, orders, watch, meter: noted.meter }
   const events = [
     ...leaseEvents(before, arbitration.state, now),
     ...current.flatMap((summary) => rollbackEvents(before, summary, now)),
@@ -284,8 +288,8 @@ function mustStore(
   { arbitration, current, now }: Receiving,
 ): boolean {
   if (arbitration.answers.flat().some(({ kind }) => kind !== "refused")) return true
-  if (next.leases !== record.leases || next.restore !== record.restore || next.marks !== record.marks)
-    return true
+  if (next.leases !== record.leases || next.restore !== record.restore) return true
+  if (sealedLists.some((name) => next[name] !== record[name])) return true
   if (current.length === 0) return false
   if (fingerprintOf(next.watch) !== fingerprintOf(record.watch)) return true
   return !isQuiet(next) && Math.abs(now - record.storedAt) >= storedEveryMs
@@ -324,6 +328,7 @@ function outcomeOf(
     quotaPercent: quotaPercent(record.meter),
     configuration: configurationInReply(configuration, summary),
     ...(record.marks && { marks: record.marks.envelopes }),
+    ...(record.orders && { orders: record.orders.envelopes }),
     ...(copies.length === 0 ? {} : { copies }),
     ...(arbitration.inadmissible[index] === "node-runs-elsewhere" ? { barred: true } : {}),
     ...(record.restore?.hold && { restored: record.restore.id, quiet: heldKeepalive }),

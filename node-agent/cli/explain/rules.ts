@@ -73,6 +73,7 @@ const chapters: Readonly<Record<string, string>> = {
   D: "a node's stored state",
   A: "alerts",
   O: "operator commands",
+  OR: "standing orders",
 }
 
 /** Accepts `LC1`, `[LC1]` and `LC8.3`. Lower case only for the rules above, because `a1` may be a node. */

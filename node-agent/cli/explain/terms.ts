@@ -39,6 +39,8 @@ const cluster: Terms = {
   "own, here": "The site or node on which the command runs.",
   standby:
     "An operator keeps services off the node, which still votes. `quorumbeat node online NODE` ends it.",
+  orders:
+    "What operators have ordered until further notice. An order holds at all sites, and after a restart of all agents.",
   "membership, ring":
     "The nodes of a site that hear each other and pass a token around. Each new ring has a new id.",
   "ring lease, lease":

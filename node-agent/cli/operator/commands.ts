@@ -19,7 +19,7 @@ import { agentOption, withAgent } from "../agent-client.ts"
 import { action, type Description } from "../command-line/description.ts"
 import { command } from "../command-line/parse.ts"
 import { extendTicket } from "../joining/extend-ticket.ts"
-import { agentAt, agentFor, agentsAwaiting, orLocal } from "../site-agent.ts"
+import { agentAt, agentsAwaiting } from "../site-agent.ts"
 import { agentAction, confirmation, confirmed, coreAction, hasTerminal } from "./action.ts"
 import { addService } from "./add-service.ts"
 import { awaitUnguarded } from "./enabled-units.ts"
@@ -29,8 +29,8 @@ import { printCopies, reinitReplica, restartInstances } from "./replicas.ts"
 import { removeService } from "./services.ts"
 import { movingAlong } from "./target-site.ts"
 
-const untilAllMembers =
-  "The command works on any node, and returns when all members of the site in charge have received it."
+const lastingOrders = `A stop, mode, move, standby or maintenance holds until you change it, also after a restart of all agents and at other sites.
+    The command works on any node. It returns when all nodes have stored it, or names those that have not.`
 
 type OnService = Exclude<
   Extract<OperatorCommand, { service: ServiceName }>,
@@ -48,7 +48,7 @@ function onService(kind: OnService["kind"], summary: string): Description {
 export const service = command("service", {
   summary: "add, start, stop, move or remove a service",
   about: "Starts, stops and moves services, and decides whether the cluster manages them automatically.",
-  notes: untilAllMembers,
+  notes: lastingOrders,
   actions: {
     start: onService("service-start", "start the service on the node that the configuration prefers"),
     stop: onService("service-stop", "stop the service and keep it stopped"),
@@ -143,8 +143,7 @@ export const node = command("node", {
   summary: "put a node in standby, bring it back online, remove it, or move it to new hardware",
   about: "Controls whether a node may run services.",
   examples: ["node standby a2"],
-  notes: `A node stays in standby when its agent restarts. Standby ends when all agents of the site have been stopped.
-${untilAllMembers}`,
+  notes: lastingOrders,
   actions: {
     standby: onNode(
       "node-standby",
@@ -166,24 +165,25 @@ function onMaintenance(kind: "maintenance-on" | "maintenance-off", summary: stri
   return coreAction({
     summary,
     words: ["[SERVICE]"],
-    command: ([name]) => ({ kind, service: name === undefined ? undefined : serviceName(name) }),
-    settle: kind === "maintenance-on" ? settleMaintenance : undefined,
+    options: { "this-site": { about: "without SERVICE: apply only to the site of this node" } },
+    command: ([name], _status, { "this-site": isLocal }) => {
+      if (name === undefined) return { kind, service: undefined, ...(isLocal && { isLocal }) }
+      if (isLocal)
+        throw usageFailure("--this-site takes no SERVICE: the maintenance of a service holds at all sites")
+      return { kind, service: serviceName(name) }
+    },
+    settle: kind === "maintenance-on" ? ([name], directory) => awaitUnguarded(name, directory) : undefined,
   })
-}
-
-async function settleMaintenance([name]: readonly (string | undefined)[], directory: string): Promise<void> {
-  const agent = name === undefined ? undefined : await agentFor(directory, name).catch(orLocal)
-  await withAgent(agent, () => awaitUnguarded(name, directory))
 }
 
 export const maintenance = command("maintenance", {
   summary: "turn maintenance mode on or off",
   about: `Keeps the cluster from acting while you work on the services by hand. Without SERVICE the action applies to the
-whole site; with SERVICE it applies to one service and leaves the site's setting unchanged.`,
+whole cluster; with SERVICE it applies to one service and leaves the cluster's setting unchanged.`,
   examples: ["maintenance on ledger"],
   notes: `Leases still expire as usual. If a node loses quorum or the ticket, or its agent stops, its services stop, and they do not start
-anywhere until maintenance ends. Each site has its own setting: if another site gets the ticket, the services start there.
-${untilAllMembers}`,
+anywhere until maintenance ends.
+${lastingOrders}`,
   actions: {
     on: onMaintenance(
       "maintenance-on",

@@ -7,7 +7,7 @@ import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../processes/output.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { disableUnit } from "../../resources/systemd/systemctl.ts"
-import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
+import { fetchConfiguration, fetchFreshStatus, fetchStatus } from "../agent-client.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { filterFindings, type NodeFindings } from "../config/preview/preflight.ts"
 import { onTerminal } from "../interruption.ts"
@@ -117,8 +117,13 @@ export async function awaitUnguarded(only: string | undefined, runtimeDirectory:
   await waitingFor("systemd to reload its units", async () => {
     const { services } = await fetchConfiguration(runtimeDirectory)
     if (!services.some((each) => isMeant(each) && unitNames(each.resources).length > 0)) return
-    const { status } = await fetchStatus(runtimeDirectory)
-    const members = status.ring?.members ?? [status.node.name]
+    const { status } = await fetchFreshStatus(runtimeDirectory, exitStatus.failed)
+    const isCovered = (site: string): boolean =>
+      only !== undefined || (status.orders ?? []).some((each) => each.site === site)
+    const remote = status.peers.filter(
+      ({ site, state }) => site !== status.node.site && state === "alive" && isCovered(site),
+    )
+    const members = [...(status.ring?.members ?? [status.node.name]), ...remote.map(({ name }) => name)]
     await Promise.all(members.map((name) => awaitOn(name, status).catch(doubt)))
   }).catch(doubt)
 }

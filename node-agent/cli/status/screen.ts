@@ -15,6 +15,7 @@ import { forecastTable } from "./forecast-table.ts"
 import { headline, withFix } from "./headline.ts"
 import { hostLines } from "./host.ts"
 import { lastRunLines } from "./last-run.ts"
+import { orderLines } from "./orders.ts"
 import { resourcesOf } from "./resources.ts"
 import { paintState } from "./tones.ts"
 
@@ -31,6 +32,7 @@ export function formatDetails(answer: StatusAnswer, config: ClusterConfig | unde
     ...linksTable(status),
     ...sitesTable(status),
     ...labelled("resources", resourceLines(status, config)),
+    ...labelled("orders", orderLines(status)),
     ...lastRunLines(answer),
     ...clusterLines(answer),
     ...rightsLines(status),

@@ -13,6 +13,7 @@ import { labelled, table } from "../table.ts"
 import { warningsIn } from "./events.ts"
 import { headline, withFix } from "./headline.ts"
 import { linkDoubts, nodeLines, ticketLines, witnessLines } from "./members.ts"
+import { orderLines } from "./orders.ts"
 import { firstAddresses, resourcesOf } from "./resources.ts"
 import { failureWords, replicasTable } from "./screen.ts"
 import { paintState } from "./tones.ts"
@@ -27,6 +28,7 @@ export function formatSummary(answer: StatusAnswer, config: ClusterConfig | unde
     ...servicesTable(status, verdict, config),
     ...replicasTable(status),
     ...labelled("nodes", nodeLines(status)),
+    ...labelled("orders", orderLines(status)),
     ...labelled(paint("warning", "links"), linkDoubts(status).flatMap(withFix)),
     ...labelled("tickets", ticketLines(status)),
     ...labelled("witness", witnessLines(status)),

@@ -4,7 +4,13 @@
  * The host and the simulator pass each post and each reply through here, outside `step`. So the core and its
  * flight records see only content that a node has written.
  */
-import { type Envelope, formatEnvelope, parseEnvelope } from "../../../protocol/witness/envelope.ts"
+import {
+  type Envelope,
+  formatEnvelope,
+  parseEnvelope,
+  type SealedList,
+  sealedLists,
+} from "../../../protocol/witness/envelope.ts"
 import {
   type LeaseClaim,
   type LeaseName,
@@ -35,7 +41,7 @@ export interface EnvelopeKey {
 export type EnvelopeKeys = readonly [EnvelopeKey, ...EnvelopeKey[]]
 
 export function sealSummary(node: QuorumState, [key]: EnvelopeKeys, clear: Summary): Summary {
-  const summary = sealMarks(node, key, clear)
+  const summary = sealedLists.reduce((before, name) => sealList(node, key, before, name), clear)
   const { registration } = summary
   const claims = summary.claims.map((claim) => sealClaim(node, key, claim))
   if (registration === undefined || registration.document === "") return { ...summary, claims }
@@ -48,10 +54,11 @@ export function sealSummary(node: QuorumState, [key]: EnvelopeKeys, clear: Summa
   }
 }
 
-function sealMarks(node: QuorumState, key: EnvelopeKey, summary: Summary): Summary {
-  if (summary.marks === undefined) return summary
-  const text = formatEnvelope({ label: "", sealed: key.seal(marksBinding(node), summary.marks.text) })
-  return { ...summary, marks: { ...summary.marks, text } }
+function sealList(node: QuorumState, key: EnvelopeKey, summary: Summary, name: SealedList): Summary {
+  const list = summary[name]
+  if (list === undefined) return summary
+  const text = formatEnvelope({ label: "", sealed: key.seal(listBinding(node, name), list.text) })
+  return { ...summary, [name]: { ...list, text } }
 }
 
 function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): LeaseClaim {
@@ -84,14 +91,15 @@ export function openReply(node: QuorumState, keys: EnvelopeKeys, reply: Reply): 
       if (answer.kind !== "refused") return opened(answer)
       return answer.current === undefined ? answer : { ...answer, current: opened(answer.current) }
     }),
-    ...(reply.marks && { marks: reply.marks.map((each) => openMarks(node, keys, each)) }),
+    ...(reply.marks && { marks: reply.marks.map((each) => openList(node, keys, each, "marks")) }),
+    ...(reply.orders && { orders: reply.orders.map((each) => openList(node, keys, each, "orders")) }),
     ...(reply.configuration && { configuration: openConfiguration(node, keys, reply.configuration) }),
   }
 }
 
-function openMarks(node: QuorumState, keys: EnvelopeKeys, { version, text }: Memo): Memo {
+function openList(node: QuorumState, keys: EnvelopeKeys, { version, text }: Memo, name: SealedList): Memo {
   const envelope = parseEnvelope(text)
-  const opened = envelope && open(keys, marksBinding(node), envelope)
+  const opened = envelope && open(keys, listBinding(node, name), envelope)
   if (opened === undefined) return { version, text: "" }
   return { version, text: opened.text, ...(opened.key !== keys[0] && { isStale: true }) }
 }
@@ -160,9 +168,9 @@ function documentBinding({ config }: QuorumState, label: string): Binding {
   return { purpose: "document", context: JSON.stringify([config.name, label]) }
 }
 
-/** No version is authenticated, because a replayed mark is only lower. */
-function marksBinding({ config }: QuorumState): Binding {
-  return { purpose: "memo", context: JSON.stringify([config.name, "marks"]) }
+/** No version is authenticated, because a replayed mark or order is only older. */
+function listBinding({ config }: QuorumState, name: SealedList): Binding {
+  return { purpose: "memo", context: JSON.stringify([config.name, name]) }
 }
 
 interface MemoContext {

@@ -22,6 +22,7 @@ import {
 import { leave, leaveOn, nextLeaveWork } from "./departure.ts"
 import { onGateChanged } from "./gate/failure.ts"
 import { onFirewallChecked, reportSavedGate } from "./gate/saved-firewall.ts"
+import { nextOrdersRequest, requestOrders } from "./orders/exchange.ts"
 import {
   nextActivationWork,
   onControlConnected,
@@ -167,6 +168,7 @@ export const serviceDue = {
   /** Finds out where this node is able to run services again. */
   looks: { run: checkObstacles, next: nextObstacleCheck },
   commands: { run: tickCommands, next: nextCommandWork },
+  orders: { run: requestOrders, next: nextOrdersRequest },
   /** Orders reports of what changed on this node, so that all members know it. */
   phases: { run: sendPhases, next: noWakeUp },
   fenceCalls: { run: endFenceCalls, next: noWakeUp },

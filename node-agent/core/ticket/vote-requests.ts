@@ -4,6 +4,7 @@ import { hasQuorum, layoutsOf, siteStanding } from "../quorum/rights.ts"
 import { isHeldUp } from "../quorum/view.ts"
 import { markOf } from "../ring/marks.ts"
 import { order } from "../ring/token.ts"
+import { awaitsOrders } from "../step/orders/state.ts"
 import { boundTo, updateTicket } from "./site-vote.ts"
 import type { TicketState, TicketsState, TicketsStep, VoteRequest } from "./state.ts"
 
@@ -16,6 +17,8 @@ export function answerVoteRequest(step: TicketsStep, from: NodeId, request: Vote
   const state = node.tickets.get(request.ticket)
   if (state === undefined || !hasQuorum(node, now) || node.view?.coordinator !== node.self.id) return
   if (isHeldUp(node.view)) return
+  // A new vote names the site's orders, so it waits for those of the members (SPEC OR4).
+  if (from !== node.self.id && awaitsOrders(node) && boundTo(state, now)?.site !== request.site) return
   const refusal = refusalOf(step, state, request)
   if (refusal !== undefined) {
     const answer = { granted: false, epoch: request.epoch, known: state.knownEpoch, reason: refusal }

@@ -5,12 +5,14 @@
  * `conversions` lists the changes in order. Each entry checks only the shape and leaves an already migrated
  * state alone, so states from any version between two releases are converted too.
  */
+
 import type { OrderedMessage } from "../../../protocol/frames/frame.ts"
 import { instant, nodeId } from "../../../protocol/units.ts"
 import { startRotation } from "../../core/link/rotation.ts"
 import { causeOf } from "../../core/replicated/cause.ts"
 import { logged } from "../../core/replicated/messages.ts"
 import type { NodeState } from "../../core/state.ts"
+import { startOrders } from "../../core/step/orders/state.ts"
 
 type Fields = Record<string, unknown>
 
@@ -69,6 +71,7 @@ const conversions: readonly Conversion[] = [
   },
   { path: "configuration.request", convert: added({ destroyed: [], notBefore: 0 }) },
   { path: "configuration.longest", convert: added({ voiceTtl: 0 }) },
+  { path: "", convert: added({ orders: { ...startOrders(undefined, instant(0)), isKept: false } }) },
   { path: "", convert: added({ rotation: keysUnknown }) },
   { path: "links", convert: added({ waiting: [], asked: [], lastQuestion: 0, answered: [] }) },
   { path: "links.peers.*", convert: added({ pings: 0 }) },

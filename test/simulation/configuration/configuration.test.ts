@@ -333,7 +333,7 @@ describe("[LC6] sites", () => {
     expect(world.core(other).configuration.document).toBeDefined()
     world.run(2_000)
     // The other site wants nothing for itself: it has only its vote to give.
-    world.command(3, { kind: "maintenance-on", service: undefined })
+    world.command(3, { kind: "maintenance-on", service: undefined, isLocal: true })
     expect(world.runUntil(() => world.active("ledger").join() === "1", 60_000)).toBe(true)
     expect(world.violations).toEqual([])
   })

@@ -270,7 +270,7 @@ test("offers the actions that can succeed, Move first and Stop last", () => {
   expect(ofNode("blocked", "n1")).toEqual(["Confirm that it is off\u2026"])
   expect(buttons(shown("two sites").page).slice(0, 2)).toEqual([
     "Move to south\u2026",
-    "Site maintenance\u2026",
+    "Cluster maintenance\u2026",
   ])
   expect(buttons(shown("maintenance").page)[0]).toBe("End maintenance\u2026")
   expect(buttons(shown("blocked", undefined, { canOperate: false }).page)).toEqual([])

@@ -188,6 +188,7 @@ test("[LC8] a service that another site removed has an uncertain owner when it c
     for (const id of ids) world.command(at, { kind: "fence-confirm", node: nodeId(id) })
   }
   // The others miss that north removes the service, and run it.
+  world.keepSettingsPerSite()
   stop(world, "ledger")
   world.run(2_000)
   for (const id of [2, 3, 4, 5]) for (const other of [1, "@witness"]) world.cut(id, other)
@@ -297,6 +298,7 @@ const withMargin = (version: number, ...margins: readonly number[]): Plain => ({
 
 function stoppedAtNorth(engine?: Worlds): World {
   const world = started(withMargin(1, 30_000), engine)
+  world.keepSettingsPerSite()
   expect(world.active("ledger")).toEqual([1])
   world.run(3_000)
   stop(world, "ledger")

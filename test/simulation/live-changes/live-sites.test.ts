@@ -99,6 +99,7 @@ describe("[LC18] tickets", () => {
 /** Two sites miss that north removed the ticket, and run its service. North then adds it for itself. */
 function partedTicket(engine?: Worlds): readonly string[] {
   const world = started(three(1), engine)
+  world.keepSettingsPerSite()
   const at = stop(world)
   const others = [1, 2, 3].filter((id) => id !== at)
   for (const id of others) {
@@ -132,6 +133,7 @@ test("[LC18] a ticket is added only when no site knows an old one, or two sites 
 /** Two sites miss that the service was removed, and that it came back by other terms. */
 function cameBack(more: Plain, engine?: Worlds): readonly string[] {
   const world = started(three(1), engine)
+  world.keepSettingsPerSite()
   const at = stop(world)
   for (const id of [1, 2, 3].filter((each) => each !== at)) {
     world.cut(at, id)
@@ -163,6 +165,7 @@ test("[LC8] a service comes back with another fencing method only when no site t
 /** The ticket of the service becomes that of one site. Its activations still name the epochs of the ticket. */
 function keptByOneSite(engine?: Worlds): readonly string[] {
   const world = started(three(1), engine)
+  world.keepSettingsPerSite()
   const at = stop(world)
   change(world, at, parked(2))
   const other = at === 1 ? 2 : 1
@@ -379,6 +382,7 @@ test("[LC8] a site that never ran a service does not remove its owner from its n
     service: [service("ledger", { ...selfLease, nodes: others.map((id) => `n${id}`) })],
   })
   const [other = 0] = others
+  world.keepSettingsPerSite()
   world.command(other, { kind: "service-stop", service: serviceName("ledger") })
   world.run(2000)
   expect(apply(world, other, without)).toContain(`may run on n${owner}`)

@@ -186,6 +186,7 @@ test("a longer timeout waits until no other site relies on the old one", async (
 function shortenedAlone(module: Worlds, longest: number): readonly string[] {
   const world = running(module, three(1, 40))
   const [owner = 0] = world.active("ledger")
+  world.keepSettingsPerSite()
   world.command(owner, { kind: "service-stop", service: serviceName("ledger") })
   world.run(3_000)
   expect(apply(world, owner, three(2, 2))).toContain("first apply a version without the service")

@@ -360,7 +360,7 @@ test("[S2] [V12] a site that regains an epoch which a voter forgot waits for the
   world.cut("west", "south")
   world.start(3)
   world.run(9000)
-  world.command(3, { kind: "maintenance-on", service: undefined })
+  world.command(3, { kind: "maintenance-on", service: undefined, isLocal: true })
   world.run(1300)
   world.heal()
   world.cut("south", "north")

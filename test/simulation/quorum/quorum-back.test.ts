@@ -59,7 +59,7 @@ test("[VL8] [VL5] an answer that waited for the memo is not sent when the other 
   world.start()
   world.run(3500)
   // West claims nothing itself.
-  world.command(3, { kind: "maintenance-on", service: undefined })
+  world.command(3, { kind: "maintenance-on", service: undefined, isLocal: true })
   world.run(1500)
   world.cut(3, 4)
   expect(world.runUntil(() => deadlineOf(3) !== undefined, 8000)).toBe(true)

@@ -242,7 +242,7 @@ test.each<[string, (world: World) => void, Setup]>([
   ["after a stop", (world) => world.command(1, { kind: "service-stop", service: ledger }), {}],
   [
     "to a site in maintenance",
-    (world) => world.command(2, { kind: "maintenance-on", service: undefined }),
+    (world) => world.command(2, { kind: "maintenance-on", service: undefined, isLocal: true }),
     {},
   ],
   ["without the key", () => undefined, { keys: { otherSites: undefined }, size: 1 }],

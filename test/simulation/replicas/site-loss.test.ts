@@ -151,7 +151,7 @@ test.each([
   [
     "maintenance",
     "maintenance off",
-    { kind: "maintenance-on", service: undefined },
+    { kind: "maintenance-on", service: undefined, isLocal: true },
     { kind: "maintenance-off", service: undefined },
   ],
 ] as const)(

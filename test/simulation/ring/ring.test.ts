@@ -65,10 +65,8 @@ describe("the token", () => {
   test("[R2] is paced under an endless stream of messages", () => {
     const world = formed()
     const { heartbeat } = world.config.timings
-    let said = 0
     const { order } = handlings(world, heartbeat, () => {
-      const mode = said++ % 2 === 0 ? "service-manual" : "service-automatic"
-      world.command(1, { kind: mode, service: serviceName("ledger") })
+      world.command(1, { kind: "service-cleanup", service: serviceName("ledger") })
     })
     const passes = order.filter((id) => id === 2).length
     expect(passes).toBeGreaterThan(12)

@@ -106,11 +106,11 @@ test.each<Partial<ServiceConfig>>([{}, { replicas: true, otherSites: "in-sync" }
     world.command(1, { kind: "service-stop", service })
     world.run(3_000)
     expect(moveSouth(world)).toMatchObject({ kind: "done" })
+    world.run(8_000)
+    expect(world.active(service)).toEqual([])
+    world.command(2, { kind: "service-start", service })
     runsOn(world, 2)
     world.run(8_000)
-    expect(status(world, 1).services[0]?.standby_site?.readiness).toBe("not-ready")
-    world.command(1, { kind: "service-start", service })
-    world.run(3_000)
     expect(status(world, 1).services[0]?.standby_site?.readiness).toBe("ready")
     expect(world.violations).toEqual([])
   },
@@ -204,6 +204,7 @@ test.each([
   ["service-manual", "an operator has to start it at south (mode manual)"],
 ] as const)("[O7] a ticket move warns of a running service after %s at the other site", (kind, reason) => {
   const world = started("2x1")
+  world.keepSettingsPerSite()
   world.command(2, { kind, service: serviceName("ledger") })
   world.run(3_000)
   expect(moveSouth(world)?.message).toBe(`ticket-move is ordered; ledger will not start there: ${reason}`)

@@ -73,13 +73,16 @@ test("[O7] a preference for a node that is away is accepted, and the answer says
   world.run(10_000)
   const move = { kind: "service-move", service: ledger, to: nodeId(3) } as const
   expect(answerTo(world, { ...move, once: true })).toBe("refused: n3 is offline, so ledger is not moved")
+  const reach = "not stored on n3 (out of reach); no node can take over without getting it first"
   expect(answerTo(world, move)).toBe(
-    "done: service-move is ordered; n3 is offline, so ledger moves there once that is resolved",
+    `done: service-move is ordered; n3 is offline, so ledger moves there once that is resolved; ${reach}`,
   )
   expect(world.active("ledger")).toEqual([1])
-  expect(answerTo(world, { kind: "node-standby", node: nodeId(2) })).toBe("done: node-standby is ordered")
+  expect(answerTo(world, { kind: "node-standby", node: nodeId(2) })).toBe(
+    `done: node-standby is ordered; ${reach}`,
+  )
   expect(answerTo(world, { kind: "node-standby", node: nodeId(1) })).toBe(
-    "done: node-standby is ordered; ledger stops, because n2 is in standby, n3 is offline",
+    `done: node-standby is ordered; ledger stops, because n2 is in standby, n3 is offline; ${reach}`,
   )
   world.run(2000)
   expect(answerTo(world, { kind: "service-start", service: ledger })).toContain(

@@ -99,7 +99,7 @@ describe("[I8] [W26] a lying witness", () => {
     const released = world.core(1).tickets.get(main)?.releasedEpoch
     expect(released).toBeGreaterThan(0)
     world.witness.up = false
-    world.command(1, { kind: "maintenance-on", service: undefined })
+    world.command(1, { kind: "maintenance-on", service: undefined, isLocal: true })
     world.start(3, 4)
     expectActive(world, [3, 4])
     expect(Math.max(...[3, 4].map((id) => world.core(id).tickets.get(main)?.releasedEpoch ?? 0))).toBe(

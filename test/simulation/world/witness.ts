@@ -16,15 +16,16 @@ import {
 import { assert } from "../../../protocol/assert.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis } from "../../../protocol/units.ts"
+import { sealedLists } from "../../../protocol/witness/envelope.ts"
 import type { LeaseName, LeaseTag, RefusalReason } from "../../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../../protocol/witness/summaries.ts"
 import { documentAge, isNoted, isRolledBack, submissionOf } from "../../../worker/arbiter/admission.ts"
 import { arbitrate } from "../../../worker/arbiter/arbiter.ts"
 import { arbiterRules, type WitnessConfiguration } from "../../../worker/arbiter/configuration.ts"
 import { type CopyWatch, copiedNodes, noCopies, quietTime, screen } from "../../../worker/arbiter/copies.ts"
-import { withMarks } from "../../../worker/arbiter/marks.ts"
 import { configurationInReply, registered } from "../../../worker/arbiter/registration.ts"
 import { advanceRestore, heldKeepalive, newRestore, type Restore } from "../../../worker/arbiter/restore.ts"
+import { withList } from "../../../worker/arbiter/sealed-lists.ts"
 import { type ArbiterState, leaseSummaries } from "../../../worker/arbiter/state.ts"
 
 export class WorldWitness extends SimulatedWitness {
@@ -242,8 +243,10 @@ export class WorldWitness extends SimulatedWitness {
     const arbitration = arbitrate(object.state, submissions)
     const { answers, inadmissible } = arbitration
     const summaries = waiting.map(({ summary }) => summary)
-    const marks = withMarks(object.state.marks, summaries, arbitration, this.clock())
-    const state = { ...arbitration.state, ...(marks && { marks }) }
+    const [marks, orders] = sealedLists.map((name) =>
+      withList(object.state[name], summaries, arbitration, this.clock(), name),
+    )
+    const state = { ...arbitration.state, ...(marks && { marks }), ...(orders && { orders }) }
     this.#restore = advanceRestore(this.#restore, arbitration, summaries, this.clock())
     object.state = state.isHeld && this.#restore?.hold === undefined ? { ...state, isHeld: false } : state
     for (const lease of leaseSummaries(state)) {

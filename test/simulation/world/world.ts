@@ -7,6 +7,7 @@
 import type { NodeState } from "../../../node-agent/core/state.ts"
 import type { CommandResult, NodeEffect } from "../../../node-agent/core/step/effects.ts"
 import type { NodeEvent, OperatorCommand } from "../../../node-agent/core/step/events.ts"
+import { updateOrders } from "../../../node-agent/core/step/orders/state.ts"
 import { newestSet } from "../../../node-agent/core/ticket/in-sync-sites.ts"
 import type { Host } from "../../../node-agent/simulation/machine.ts"
 import type { SimulatorOptions } from "../../../node-agent/simulation/options.ts"
@@ -180,6 +181,11 @@ export class World extends Simulator {
   /** `kill -9` of the agent. Its services continue until their lease files expire. */
   kill(...ids: readonly number[]): void {
     for (const id of ids) this.endAgent(this.host(id))
+  }
+
+  /** As before 0.4.0: the running agents keep settings in the state of their site, so other sites miss a stop. */
+  keepSettingsPerSite(): void {
+    for (const { node } of this.hosts.values()) if (node) updateOrders(node, { isKept: false })
   }
 
   /** The state file is lost or torn, so the next start remembers nothing. */

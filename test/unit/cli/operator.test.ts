@@ -61,6 +61,7 @@ describe("an operator command asks the core for", () => {
     [service, "accept-loss ledger a2 --yes", { kind: "service-accept-loss", service: "ledger", node: 2 }],
     [node, "standby a2", { kind: "node-standby", node: 2 }],
     [node, "online a1", { kind: "node-online", node: 1 }],
+    [maintenance, "on --this-site", { kind: "maintenance-on", service: undefined, isLocal: true }],
     [maintenance, "on", { kind: "maintenance-on", service: undefined }],
     [maintenance, "off ledger", { kind: "maintenance-off", service: "ledger" }],
     [ticket, "move main south", { kind: "ticket-move", ticket: "main", to: "south" }],

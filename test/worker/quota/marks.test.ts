@@ -1,7 +1,7 @@
 /** High-water marks at the witness (SPEC W29). It cannot open them, so any text will do. */
 import { evictDurableObject } from "cloudflare:test"
 import { afterEach, beforeEach, expect, it, vi } from "vitest"
-import { marksCharactersMax } from "../../../protocol/witness/envelope.ts"
+import { listCharactersMax } from "../../../protocol/witness/envelope.ts"
 import { readRecord } from "../stored.ts"
 import { endClusters, type TestCluster } from "../witness-client.ts"
 import { healthyCluster, minute } from "./visitors.ts"
@@ -46,6 +46,6 @@ it("[W29] a post replaces only the marks that its sender has read", async () => 
 
 it("[W29] marks that are too long are dropped, and the post is answered", async () => {
   await post(0, "first")
-  expect(await post(0, "x".repeat(marksCharactersMax))).toEqual(["first"])
-  expect(await post(1, "x".repeat(marksCharactersMax + 1))).toEqual(["first"])
+  expect(await post(0, "x".repeat(listCharactersMax))).toEqual(["first"])
+  expect(await post(1, "x".repeat(listCharactersMax + 1))).toEqual(["first"])
 })

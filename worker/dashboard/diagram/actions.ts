@@ -34,12 +34,12 @@ export function ticketMoves({ move }: Ballot, topology: Topology): readonly Acti
 }
 
 export function siteMaintenance(isOn: boolean, topology: Topology): Action {
-  const about = "everything at this site"
+  const about = "everything in this cluster"
   const resumed = topology.services.filter(({ controls }) => controls?.maintenance !== true)
   const end = { label: "End maintenance", about, request: command({ kind: "maintenance-off" }) }
   if (isOn) return { ...end, ...resumeQuestion(resumed, topology) }
   return {
-    ...{ label: "Site maintenance", about, request: command({ kind: "maintenance-on" }) },
+    ...{ label: "Cluster maintenance", about, request: command({ kind: "maintenance-on" }) },
     confirm: "Start maintenance? Services keep running, but none is restarted or failed over until it ends.",
   }
 }

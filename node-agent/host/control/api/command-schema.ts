@@ -36,8 +36,12 @@ const commandSchema = v.variant("kind", [
   v.object({ kind: v.literal("fence-confirm"), node }),
   v.object({ kind: v.picklist(["node-standby", "node-online"]), node }),
   v.pipe(
-    v.object({ kind: v.picklist(["maintenance-on", "maintenance-off"]), service: v.optional(service) }),
-    v.transform(({ kind, service }) => ({ kind, service })),
+    v.object({
+      kind: v.picklist(["maintenance-on", "maintenance-off"]),
+      service: v.optional(service),
+      isLocal: v.optional(v.boolean()),
+    }),
+    v.transform((command) => ({ ...command, service: command.service })),
   ),
   v.object({
     kind: v.literal("configure"),
@@ -61,6 +65,7 @@ type CommandFields = FieldsOf<OperatorCommand>
 /** Includes the fields that the core fills in, which no client may set. */
 type SchemaFields =
   | FieldsOf<v.InferOutput<typeof commandSchema>>
+  | `${OperatorCommand["kind"]}.by`
   | "service-accept-loss.set"
   | `fence-confirm.${keyof Vouched}`
 

@@ -36,7 +36,7 @@ import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from
 import { Router } from "./router.ts"
 import type { ActiveVirtualIps } from "./virtual-ips.ts"
 
-/** Names the user who gave a command, percent-encoded. Only used for the history. */
+/** Names the user who gave a command, percent-encoded. Only used for display. */
 export const userHeader = "quorumbeat-user"
 /** The id of the node whose ring gets a command, instead of the ring in charge (SPEC O9.6). */
 export const nodeHeader = "quorumbeat-node"
@@ -97,7 +97,7 @@ const newStatusTimeout = 1_000
 
 export class LocalApi {
   readonly #server: Server
-  readonly #command: (request: number, command: OperatorCommand) => void
+  readonly #command: (request: number, command: OperatorCommand, by?: string) => void
   readonly #keepRecord: (request: number) => void
   readonly #waiting = new Map<number, (result: CommandResult) => void>()
   #status: StatusReport | undefined
@@ -142,7 +142,7 @@ export class LocalApi {
   })
 
   constructor(
-    command: (request: number, command: OperatorCommand) => void,
+    command: (request: number, command: OperatorCommand, by?: string) => void,
     keepRecord: (request: number) => void,
   ) {
     this.#command = command
@@ -198,14 +198,14 @@ export class LocalApi {
   }
 
   /** For commands of the control process itself. Resolves with `undefined` if there is no answer. */
-  run(command: OperatorCommand): Promise<CommandResult | undefined> {
-    return this.#run((request) => this.#command(request, command), timeoutFor(command))
+  run(command: OperatorCommand, by?: string): Promise<CommandResult | undefined> {
+    return this.#run((request) => this.#command(request, command, by), timeoutFor(command))
   }
 
   /** Like `run`, for a command that the history lists. */
   async runAs(command: OperatorCommand, by: string): Promise<CommandResult | undefined> {
     const note = this.noteCommand(by, command)
-    const result = await this.run(command)
+    const result = await this.run(command, by)
     note(result)
     return result
   }

@@ -36,7 +36,7 @@ export function commandWords(command: OperatorCommand, config: ClusterConfig): s
       return `${command.kind} ${nameOf(command.node)}`
     case "maintenance-on":
     case "maintenance-off":
-      return `${command.kind} ${command.service ?? "the site"}`
+      return `${command.kind} ${command.service ?? (command.isLocal || config.sites.length === 1 ? "the site" : "the cluster")}`
     default:
       return `${command.kind} ${command.service}`
   }

@@ -22,6 +22,7 @@
  * out of scope). Such a machine is not checked until that time has passed.
  */
 
+import { agreedText } from "../../../../node-agent/core/replicated/settings.ts"
 import type { OrderedState } from "../../../../node-agent/core/replicated/state.ts"
 import { compatible, markOf } from "../../../../node-agent/core/ring/marks.ts"
 import type { NodeState } from "../../../../node-agent/core/state.ts"
@@ -265,7 +266,7 @@ export class Oracle {
     // A node that left takes over the services of another configuration (SPEC LC8).
     const delivered = ring === undefined ? `left ${config.checksum}` : `${ringKey(ring.id)} ${ring.delivered}`
     const key = `${ringKey(view.ring)}|${ordered.number.ring}.${ordered.number.seq}|${delivered}`
-    const text = JSON.stringify(ordered)
+    const text = agreedText(ordered)
     const known = this.#states.get(key)
     if (known === undefined) this.#states.set(key, { text, node: host.id })
     else if (known.text !== text)

@@ -31,23 +31,29 @@ function changed(
     number,
     changed: number,
     voiceEpoch: epoch(voiceEpoch),
-    services: node.ordered.services.map((record) => ({ ...record, wanted })),
+    services: node.ordered.services.map((record) => ({ ...record, wanted, summoned: wanted === "stopped" })),
   }
   return node
 }
 
 const reported = (from: TestNode, plans: readonly (typeof plan)[] = [], version = 3) =>
   `${version} ${memoText(from, plans)}`
-const wanted = (node: TestNode) => node.ordered.services[0]?.wanted
+const record = (node: TestNode) => node.ordered.services[0]
 
 describe("adopting", () => {
-  test("[VL6] the newer state wins", () => {
+  test("[VL6] the newer state wins, without its settings", () => {
     const older = changed(1, 5, 1, "running")
     adoptMemo(stepAt(older, 2000), reported(changed(1, 5, 2, "stopped")))
-    expect(wanted(older)).toBe("stopped")
+    expect(record(older)).toMatchObject({ summoned: true, wanted: "running" })
     const newer = changed(2, 1, 1, "running")
     adoptMemo(stepAt(newer, 2000), reported(changed(1, 9, 9, "stopped")))
-    expect(wanted(newer)).toBe("running")
+    expect(record(newer)?.summoned).toBe(false)
+  })
+
+  test("[OR7] the memo of an older agent brings its settings", () => {
+    const node = changed(1, 5, 1, "running")
+    adoptMemo(stepAt(node, 2000), reported(changed(1, 5, 2, "stopped")).replace(',"orders":[]', ""))
+    expect(record(node)?.wanted).toBe("stopped")
   })
 
   test("[S8] the quorum epoch never falls by it", () => {

@@ -1,0 +1,200 @@
+/**
+ * Spreads standing orders (SPEC OR3, OR4). Two nodes compare digests, and each fetches the other's list if it
+ * differs. Coordinators do that with every node that they reach, and with the witness. Nothing is sent while
+ * all lists are equal.
+ */
+
+import { frameLimits } from "../../../../protocol/frames/frame.ts"
+import { after, type Instant, millis, type NodeId } from "../../../../protocol/units.ts"
+import { storesOrders } from "../../../../protocol/version.ts"
+import type { Reply, Summary } from "../../../../protocol/witness/summaries.ts"
+import { versionWith } from "../../link/session.ts"
+import { type SiteMessage, sendSiteMessage } from "../../link/site-messages.ts"
+import { keeping } from "../../step/derived.ts"
+import { asciiJson } from "../../step/json.ts"
+import { newestOrders, type Order, ordersDigest, ordersOf } from "../../step/orders/list.ts"
+import { type OrdersSummary, type PeerOrders, updateOrders } from "../../step/orders/state.ts"
+import { log, nameOf, withEntry, withoutEntry } from "../../step/step.ts"
+import type { ServiceState, ServiceStep } from "../state.ts"
+import { learnOrders } from "./learning.ts"
+
+/** In ms between two requests. An operator who waits for an answer gets the shorter one. */
+const requestInterval = { usual: millis(250), waiting: millis(40) } as const
+
+/** How long a node asks for a list that a peer has named. */
+const fetchTimeout = millis(5_000)
+
+const unknownPeer: PeerOrders = {
+  digest: "",
+  disk: "writing",
+  isAtWitness: false,
+  read: "",
+  pieces: [],
+  wantedUntil: undefined,
+  isAwaited: false,
+}
+
+export function ownSummary({ orders: { digest, write, atWitness }, durable }: ServiceState): OrdersSummary {
+  const disk = durable.written >= write ? "stored" : durable.problem === undefined ? "writing" : "failed"
+  return { digest, disk, isAtWitness: atWitness?.digest === digest }
+}
+
+function peerOrders({ orders }: ServiceState, id: NodeId): PeerOrders {
+  return orders.peers.get(id) ?? unknownPeer
+}
+
+function updatePeerOrders(node: ServiceState, id: NodeId, change: Partial<PeerOrders>): void {
+  updateOrders(node, { peers: withEntry(node.orders.peers, id, { ...peerOrders(node, id), ...change }) })
+}
+
+/** The peer has restarted or left, so what it said no longer holds. */
+export function forgetPeerOrders(node: ServiceState, id: NodeId): void {
+  if (node.orders.peers.has(id)) updateOrders(node, { peers: withoutEntry(node.orders.peers, id) })
+}
+
+/** The peer has named its list. `isAwaited`: it did so as a new member or as a voter. */
+export function notePeerOrders(step: ServiceStep, from: NodeId, digest: string, isAwaited = false): void {
+  const { node, now } = step
+  const before = peerOrders(node, from)
+  if (digest !== before.digest)
+    updatePeerOrders(node, from, { digest, disk: "writing", isAtWitness: false, pieces: [] })
+  if (["", node.orders.digest, before.read].includes(digest)) return
+  const wantedUntil = before.isAwaited ? before.wantedUntil : after(now, fetchTimeout)
+  updatePeerOrders(node, from, { wantedUntil, isAwaited: isAwaited || before.isAwaited })
+  if (before.wantedUntil === undefined) request(step, from)
+}
+
+function request(step: ServiceStep, to: NodeId): void {
+  const { node } = step
+  sendSiteMessage(step, to, {
+    kind: "orders-request",
+    digest: node.orders.digest,
+    read: peerOrders(node, to).read,
+  })
+}
+
+export function onOrdersRequested(
+  step: ServiceStep,
+  from: NodeId,
+  { digest, read }: SiteMessage & { readonly kind: "orders-request" },
+): void {
+  const own = ownSummary(step.node)
+  const pieces = inPieces([digest, read].includes(own.digest) ? [] : ordersOf(step.node))
+  for (const [part, orders] of pieces.entries())
+    sendSiteMessage(step, from, { kind: "orders", ...own, part, parts: pieces.length, orders })
+  notePeerOrders(step, from, digest)
+}
+
+/** Leaves room in a frame for the other fields. */
+const pieceCharacters = frameLimits.textBytes - 150
+
+function inPieces(orders: readonly Order[]): readonly (readonly Order[])[] {
+  const pieces: Order[][] = [[]]
+  for (const each of orders) {
+    const last = pieces.at(-1) ?? []
+    if (asciiJson([...last, each]).length <= pieceCharacters) last.push(each)
+    else pieces.push([each])
+  }
+  return pieces
+}
+
+/** A list is merged only when it is complete, because half of it may be a state that nobody ordered. */
+export function onOrders(
+  step: ServiceStep,
+  from: NodeId,
+  message: SiteMessage & { readonly kind: "orders" },
+): void {
+  const { node } = step
+  const { digest, disk, isAtWitness, part, parts, orders } = message
+  const before = peerOrders(node, from)
+  // A late answer says nothing about a list that the peer has named since.
+  if (before.isAwaited && digest === before.read) return
+  const known = before.digest === digest ? before.pieces : []
+  const pieces = Array.from({ length: parts }, (_, index) => (index === part ? orders : known[index]))
+  updatePeerOrders(node, from, { digest, disk, isAtWitness, pieces })
+  if (pieces.includes(undefined)) return
+  updatePeerOrders(node, from, { read: digest, pieces: [], wantedUntil: undefined, isAwaited: false })
+  if (orders.length > 0)
+    learnOrders(
+      step,
+      pieces.flatMap((each) => each ?? []),
+    )
+}
+
+/** The members of this site, and of the sites that it hears. */
+export function peersInReach({ view, sites, self }: ServiceState): readonly NodeId[] {
+  const remote = [...sites.values()].flatMap(({ silent, members }) => (silent ? [] : members))
+  return [...(view?.members ?? []), ...remote].filter((id) => id !== self.id)
+}
+
+/** Whether the peer's agent keeps standing orders; undefined if this node has never heard it. */
+export function keepsOrders({ sessions }: ServiceState, id: NodeId): boolean | undefined {
+  const version = versionWith(sessions, id)
+  return version === undefined ? undefined : version >= storesOrders
+}
+
+function isConfirming({ operator }: ServiceState): boolean {
+  return operator.requests.some(({ confirmBy }) => confirmBy !== undefined)
+}
+
+const peersToAsk = keeping<ServiceState, readonly NodeId[]>({
+  parts: ({ orders, view, sites, self, operator }) => [orders, view, sites, self, operator],
+  derive: (node) => {
+    const { orders, view, self } = node
+    const isWaiting = isConfirming(node)
+    const differing = peersInReach(node).filter((id) => {
+      const { digest, disk } = peerOrders(node, id)
+      // The coordinator also knows whether the witness has the orders.
+      if (isWaiting) return digest !== orders.digest || disk === "writing" || id === view?.coordinator
+      return digest !== orders.digest && (view?.coordinator === self.id || view?.coordinator === id)
+    })
+    const named = [...orders.peers].flatMap(([id, { wantedUntil }]) =>
+      wantedUntil === undefined ? [] : [id],
+    )
+    return { value: [...new Set([...differing, ...named])], until: undefined }
+  },
+})
+
+export function nextOrdersRequest(node: ServiceState): Instant | undefined {
+  const { digest, peers, nextRequest } = node.orders
+  if (digest === "" && peers.size === 0) return undefined
+  return peersToAsk(node, node.steppedAt).length === 0 ? undefined : nextRequest
+}
+
+export function requestOrders(step: ServiceStep): void {
+  const { node, now } = step
+  const due = nextOrdersRequest(node)
+  if (due === undefined || due > now) return
+  for (const id of peersToAsk(node, now)) {
+    const { digest, wantedUntil, isAwaited } = peerOrders(node, id)
+    const isKnown = digest === node.orders.digest
+    if (wantedUntil !== undefined && (isKnown || wantedUntil <= now)) {
+      if (isAwaited && !isKnown) log(step, "warn", "orders-not-received", { from: nameOf(node, id) })
+      updatePeerOrders(node, id, { wantedUntil: undefined, isAwaited: false })
+    } else if (keepsOrders(node, id)) request(step, id)
+  }
+  updateOrders(node, { nextRequest: after(now, requestInterval[isConfirming(node) ? "waiting" : "usual"]) })
+}
+
+/** A node has sealed these orders, so they are valid even if the witness is not trusted. */
+export function noteWitnessOrders(step: ServiceStep, { orders: envelopes = [] }: Reply): void {
+  const { node } = step
+  const before = node.orders.atWitness
+  const digest = ordersDigest(newestOrders(ordersIn(envelopes.filter(({ isStale }) => !isStale))))
+  const base = envelopes.at(-1)?.version ?? 0
+  if (before?.digest === digest && before.base === base) return
+  updateOrders(node, { atWitness: { digest, base, isRead: envelopes.every(({ text }) => text !== "") } })
+  learnOrders(step, ordersIn(envelopes))
+}
+
+function ordersIn(envelopes: NonNullable<Reply["orders"]>): readonly Order[] {
+  return envelopes.flatMap(({ text }) => (text === "" ? [] : JSON.parse(text)))
+}
+
+/** Each post offers the orders until a reply shows them. Only a quorum replaces what it cannot open. */
+export function ordersToPost(node: ServiceState): Pick<Summary, "orders"> {
+  const { digest, atWitness } = node.orders
+  if (digest === "" || digest === atWitness?.digest) return {}
+  if (atWitness?.isRead === false && node.view?.wasQuorate !== true) return {}
+  return { orders: { base: atWitness?.base ?? 0, text: asciiJson(ordersOf(node)) } }
+}
