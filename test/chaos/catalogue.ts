@@ -1,10 +1,12 @@
 /** Everything that a course can draw, and the checks. A new feature adds its entries here. */
+
 import type { CheckOf } from "./check.ts"
 import { failedStops } from "./checks/failed-stops.ts"
 import { fencing } from "./checks/fencing.ts"
 import { honesty } from "./checks/honesty.ts"
 import { noLeftovers } from "./checks/no-leftovers.ts"
 import { oneOwner } from "./checks/one-owner.ts"
+import { orders } from "./checks/orders.ts"
 import { recovery } from "./checks/recovery.ts"
 import { sharedDisks } from "./checks/shared-disks.ts"
 import { survival } from "./checks/survival.ts"
@@ -65,5 +67,6 @@ export const checks: readonly CheckOf[] = [
   noLeftovers,
   sharedDisks,
   failedStops,
+  orders,
   fencing,
 ]

@@ -30,6 +30,16 @@ export const fixedCourses: Readonly<Record<string, Course>> = {
     services: ["disk"],
     rounds: inTurn("cable", "fence-slow", "fence-deaf", "fence-wrong-plug"),
   },
+  orders: {
+    layout: "2x1",
+    services: ["address", "command"],
+    rounds: [
+      ["stop", "reboot-all"],
+      ["standby", "maintenance", "restart-all"],
+      ["stop", "site-power"],
+      ["reboot-all"],
+    ].map((steps, round) => ({ turns: steps.map((step) => ({ step, seed: round + 1, pause: 12_000 })) })),
+  },
   imported: {
     layout: "pair",
     services: ["keepalived", "pacemaker"],

@@ -23,6 +23,8 @@ export interface Action {
   readonly isCommand?: boolean
   /** The cluster cannot foresee its effect, so no promise is tested until the repair. */
   readonly isHidden?: boolean
+  /** Every machine has booted anew when it returns. */
+  readonly resetsAll?: boolean
   readonly run: () => unknown
   /** Runs at the end of the round, after `Cluster.heal` has undone the faults that it knows. */
   readonly undo?: () => unknown

@@ -1,6 +1,7 @@
 /** Faults of machines: power, processes and disks. */
+
 import { commandLine, signalAll } from "../../support/cluster/child.ts"
-import { pick } from "../chance.ts"
+import { pick, shuffled } from "../chance.ts"
 import { hasSites } from "../plan.ts"
 import type { Step } from "../step.ts"
 import { atNode } from "./target.ts"
@@ -25,6 +26,22 @@ export const machineFaults: readonly Step[] = [
     choose: ({ cluster }) => ({
       text: "all nodes lose power",
       run: () => cluster.turnOff(...cluster.agents.map(({ name }) => name)),
+    }),
+  },
+  {
+    name: "reboot-all",
+    weight: 2,
+    choose: ({ cluster }, random) => ({
+      text: "all nodes are reset",
+      resetsAll: true,
+      async run() {
+        const names = shuffled(
+          random,
+          cluster.agents.map(({ name }) => name),
+        )
+        await cluster.turnOff(...names)
+        for (const name of names) await cluster.turnOn(name)
+      },
     }),
   },
   atNode("reboot", 1, ({ name }, { cluster }) => ({

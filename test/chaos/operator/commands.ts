@@ -63,6 +63,19 @@ export const commands: readonly Step[] = [
       agent.start()
     },
   })),
+  {
+    name: "restart-all",
+    weight: 1,
+    choose: ({ cluster }) => ({
+      text: "all agents are restarted",
+      isCommand: true,
+      async run() {
+        const agents = cluster.agents.filter(({ isRunning }) => isRunning)
+        await Promise.all(agents.map((agent) => agent.stop(stopTimeout)))
+        for (const agent of agents) if (agent.machine.isOn) agent.start()
+      },
+    }),
+  },
   atTerminal("mistake", 2, (agent, scene, random) => {
     const service = pick(random, scene.plan.services).name
     const alive = scene.clients.owner(service) ?? agent.name

@@ -1,10 +1,12 @@
 /** The person at the terminal. The checks ask here what is meant to be down, because the product may be wrong about it. */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { now } from "../../support/cluster/waiting.ts"
 import { Finding } from "../check.ts"
 import type { Status } from "../displays/displays.ts"
 import type { Scene } from "../scene.ts"
+import { Notebook } from "./notebook.ts"
 import { type Ending, type Interruption, type } from "./terminal.ts"
 
 /** Time in ms after the repair in which a command has to be accepted. */
@@ -14,6 +16,7 @@ const acceptedWithin = 120_000
 const undoing = /quorumbeat (node online [a-z]\w*|maintenance off(?: [a-z]\w*)?|config resume)/g
 
 export class Operator {
+  readonly notebook = new Notebook()
   readonly #scene: Scene
   /** By service: how many orders keep it down, and when the last one was taken back. */
   readonly #orders = new Map<string, { readonly count: number; readonly endedAt: number }>()
@@ -24,7 +27,9 @@ export class Operator {
 
   /** Types `quorumbeat` with these words. */
   async type(agent: Agent, words: readonly string[], interruption?: Interruption): Promise<Ending> {
+    const noteAnswer = this.notebook.note(words)
     const ending = await type(agent, [process.execPath, this.#scene.lab.program, ...words], interruption)
+    noteAnswer(ending)
     const last = ending.output.split("\n").at(-1)
     this.#scene.say(`  ${words.slice(0, 2).join(" ")}: ${ending.status ?? "no exit status"}, ${last}`)
     return ending
