@@ -10,5 +10,8 @@ export const configOption = {
 } as const satisfies Options
 
 export const nodeOption = {
-  node: { value: "NAME", about: "name of this node in the configuration (default: the host name)" },
+  node: {
+    value: "NAME",
+    about: "name of this node (default: the node with this machine's key, or else the host name)",
+  },
 } as const satisfies Options

@@ -4,7 +4,10 @@ import { constants } from "node:fs"
 import { hostname } from "node:os"
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
+import { fileWithKey } from "../../host/files/node-key-files.ts"
 import { type Advise, loadConfigFile, plainOfText } from "../../host/files/toml-file.ts"
+import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { usageFailure } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { isDenied, needsRoot } from "../command-line/system-errors.ts"
@@ -46,8 +49,33 @@ function nodeNamed(config: ClusterConfig, name: string): NodeConfig | undefined 
   return config.nodes.find((node) => node.name === name)
 }
 
-/** Finds this node by `--node`, or else by the host name. */
-export function findSelf(config: ClusterConfig, name: string | undefined): NodeConfig {
+/** Finds this node by `--node`, or else by its key. The host name comes last, because it may change. */
+export function findSelf(
+  config: ClusterConfig,
+  name: string | undefined,
+  keyFile: string = defaultPaths.nodeKey,
+): NodeConfig {
+  return findByName(config, name ?? nodeWithKey(config, keyFile)?.name)
+}
+
+/** A machine that is being set up may have another node's key from a template, but not its address. */
+export function findSelfInSetup(
+  config: ClusterConfig,
+  { node, key }: { readonly node: string | undefined; readonly key: string },
+): NodeConfig {
+  const owner = nodeWithKey(config, key)
+  return findByName(
+    config,
+    node ?? (owner?.links.some(({ host }) => hasAddress(host)) ? owner.name : undefined),
+  )
+}
+
+function nodeWithKey({ nodes }: ClusterConfig, keyFile: string): NodeConfig | undefined {
+  const [only, other] = nodes.filter(({ publicKey }) => fileWithKey(keyFile, publicKey) !== undefined)
+  return other === undefined ? only : undefined
+}
+
+function findByName(config: ClusterConfig, name: string | undefined): NodeConfig {
   const node = name === undefined ? nodeOfHost(config, hostname()) : nodeNamed(config, name)
   if (node !== undefined) return node
   const wanted = name ?? hostname()

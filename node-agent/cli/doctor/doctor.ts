@@ -43,7 +43,10 @@ export const doctor = command("doctor", {
       about: "run only this check, and list it even if it passes; can be repeated",
     },
     config: { value: "FILE", default: defaultPaths.config, about: "cluster configuration" },
-    node: { value: "NAME", about: "name of this node (default: the host name)" },
+    node: {
+      value: "NAME",
+      about: "name of this node (default: the node with this machine's key, or else the host name)",
+    },
     "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory of the agent" },
     ...agentOption,
     ...serviceOption,

@@ -1,17 +1,20 @@
 /** Before a machine joins: can it do its part, and what changes for the next failure? (SPEC LC25). */
+import { spawnSync } from "node:child_process"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import { tickObstacle } from "../../../protocol/configuration/profiles.ts"
 import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { ok } from "../../../protocol/result.ts"
 import { checkMachine } from "../../host/control/preflight/check.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import type { JoinPlan } from "../../host/joining/server.ts"
+import { kernelTick } from "../../host/kernel/clock.ts"
+import { loadNative } from "../../host/kernel/native.ts"
 import { type Line, print, succeeded } from "../../processes/output.ts"
 import { failoverChanges } from "../config/preview/next-failure.ts"
 import { findingLines } from "../config/preview/preflight.ts"
 import { confirmed, hasTerminal } from "../operator/action.ts"
 import { type EnabledUnit, enabledUnits, mayDisable } from "../operator/enabled-units.ts"
 import { accept, type Risk, watchdogRisk } from "../operator/watchdog-risk.ts"
-import { obstaclesHere } from "./suggestions.ts"
 
 export interface Fitness {
   /** These lines come before all other output. */
@@ -49,7 +52,7 @@ export async function fitnessFor(plan: JoinPlan, name: string): Promise<Fitness 
     ...(checklist.watchdog ? ["a watchdog"] : []),
   ]
   const passed = hasProblem || parts.length === 0 ? [] : [`machine     ok: it can run ${parts.join(", ")}`]
-  const unfit = (next.profile === "fast" ? await obstaclesHere() : []).map(
+  const unfit = (next.profile === "fast" ? await obstaclesToFast() : []).map(
     (text) => `machine     WARNING: it may be unable to run the profile fast: ${text}`,
   )
   const guarded = services.find(({ proof }) => proof.kind === "watchdog")
@@ -80,4 +83,15 @@ export async function agreeTo(
   if (isDoubtful && !yes && hasTerminal()) await confirmed("this machine would join despite the warnings")
   if (risk !== undefined) await accept(risk, yes)
   return (yes || hasTerminal()) && (await mayDisable(enabled, yes)) ? enabled : []
+}
+
+/** Why this machine cannot run the profile `fast`. */
+async function obstaclesToFast(): Promise<readonly string[]> {
+  const native = await loadNative()
+  const slowTick = tickObstacle(kernelTick(native.kind === "ok" ? native.value : undefined))
+  const isGranted = spawnSync("chrt", ["--fifo", "1", "true"], { stdio: "ignore" }).status === 0
+  return [
+    ...(isGranted ? [] : ["`chrt --fifo 1 true` fails, so SCHED_FIFO may be refused"]),
+    ...(slowTick ? [slowTick] : []),
+  ]
 }

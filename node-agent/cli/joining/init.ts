@@ -18,7 +18,7 @@ import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { requireWritable } from "../command-line/system-errors.ts"
 import { exampleConfig } from "../config/example.ts"
-import { findSelf, readConfiguration } from "../config/this-node.ts"
+import { findSelf, findSelfInSetup, readConfiguration } from "../config/this-node.ts"
 import { draftStart } from "../import/first-node.ts"
 import { onTerminal } from "../interruption.ts"
 import { hasTerminal } from "../operator/action.ts"
@@ -32,7 +32,6 @@ import { createCluster, resumeCluster } from "./new-cluster.ts"
 import { noteNode, prepareNodeKey, prepareRingKey, prepareState } from "./node-files.ts"
 import { type Given, isNewCluster } from "./questions.ts"
 import { startAgent } from "./start-agent.ts"
-import { suggestionsFor } from "./suggestions.ts"
 
 const options = {
   cluster: { value: "NAME", about: "name of the cluster (default: that of the invitation, or main)" },
@@ -105,7 +104,7 @@ then does not vote until any vote that it may have cast has expired.`,
       return exitStatus.failed
     }
     const config = readConfiguration(values.config)
-    const self = findSelf(config, values.node)
+    const self = findSelfInSetup(config, values)
     noteNode(config, self)
     if (self.publicKey !== publicKey) {
       throw usageFailure(`${values.config}: node ${self.name} must have public_key = "${publicKey}"`)
@@ -211,7 +210,7 @@ async function beginCluster(answers: Given, values: InitValues): Promise<number>
   if (draft !== undefined)
     print(`when all nodes run, check them for the cut-over: quorumbeat import apply ${shellWord(draft.file)}`)
   else if (isStarted) print("add a service: quorumbeat service add NAME --ip ADDRESS/PREFIX --unit UNIT")
-  for (const line of await suggestionsFor(grown, self)) print(line)
+  for (const line of await suggestMetro(grown, self)) print(line)
   return status
 }
 

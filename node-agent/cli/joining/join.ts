@@ -32,18 +32,18 @@ import {
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { requireWritable } from "../command-line/system-errors.ts"
-import { findSelf, nodeOfHost, readConfiguration } from "../config/this-node.ts"
+import { findSelf, findSelfInSetup, readConfiguration } from "../config/this-node.ts"
 import { refuseOwnAddresses } from "../config/used-addresses.ts"
 import { disableHere } from "../operator/enabled-units.ts"
 import { authorityFile, storeAuthority, trustAuthority, trustCertificates } from "../witness/authority.ts"
 import { nodeFile, saveWitness } from "../witness/saved.ts"
 import { beInvited } from "./be-invited.ts"
 import { agreeTo, type Fitness, fitnessFor } from "./fitness.ts"
+import { suggestMetro } from "./metro-suggestion.ts"
 import { noteNode, prepareNodeKey, prepareState } from "./node-files.ts"
 import { testedAddresses } from "./reachability.ts"
 import { nextSteps } from "./site-checks.ts"
 import { startAgent } from "./start-agent.ts"
-import { suggestionsFor } from "./suggestions.ts"
 
 /** In ms. A larger difference between two clocks makes logs and alerts hard to read. */
 const clockDifferenceMax = 1_000
@@ -161,18 +161,12 @@ starts the agent.`,
       )
       if (late !== undefined) print(`witness     WARNING: ${late}`)
     }
-    const isNamedLikeHost = nodeOfHost(config, hostname())?.name === name
-    const naming = isNamedLikeHost
-      ? ""
-      : `write QUORUMBEAT_OPTIONS="--node ${name}" to /etc/default/quorumbeat, then `
     await disableHere(enabled)
     print("")
     if (!(await startAgent(config, name, values)))
-      print(
-        `${name} is a node of cluster ${config.name}; ${naming}start its agent: systemctl enable --now quorumbeat`,
-      )
+      print(`${name} is a node of cluster ${config.name}; start its agent: systemctl enable --now quorumbeat`)
     const inviter = { site: welcome.site, roundTrip: caller.roundTrip }
-    for (const line of await suggestionsFor(config, findSelf(config, name), { inviter })) print(line)
+    for (const line of await suggestMetro(config, findSelf(config, name), inviter)) print(line)
     for (const line of nextSteps(config, site)) print(line)
     return exitStatus.done
   },
@@ -219,7 +213,7 @@ function hasJoined(
 ): boolean {
   if (!existsSync(values.config)) return false
   const config = readConfiguration(values.config)
-  const self = findSelf(config, values.node)
+  const self = findSelfInSetup(config, values)
   const read = token ? readToken(token) : undefined
   if (read?.kind === "error") throw usageFailure(read.error)
   if ((read?.value.cluster ?? config.name) !== config.name) return false

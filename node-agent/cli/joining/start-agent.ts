@@ -1,12 +1,10 @@
 /** Starts the agent of a machine that has just become a node. */
 import { spawnSync } from "node:child_process"
-import { hostname } from "node:os"
 import { resolve } from "node:path"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { print, warn } from "../../processes/output.ts"
 import { awaitQuorum } from "../config/ordering.ts"
-import { nodeOfHost } from "../config/this-node.ts"
 import { hasTerminal } from "../operator/action.ts"
 import { hasSystemd } from "../qnetd/services.ts"
 
@@ -24,9 +22,9 @@ type Paths = Readonly<Record<keyof typeof unitPaths, string>>
  * for scripts, which may have more to set up first.
  */
 export async function startAgent(config: ClusterConfig, name: string, paths: Paths): Promise<boolean> {
-  const needsNoOptions =
-    nodeOfHost(config, hostname())?.name === name &&
-    Object.entries(unitPaths).every(([option, path]) => resolve(paths[option as keyof Paths]) === path)
+  const needsNoOptions = Object.entries(unitPaths).every(
+    ([option, path]) => resolve(paths[option as keyof Paths]) === path,
+  )
   if (!needsNoOptions || !hasTerminal() || !hasSystemd() || !systemctl("is-enabled")) return false
   if (!systemctl("start")) {
     warn("the agent did not start; see journalctl -u quorumbeat")

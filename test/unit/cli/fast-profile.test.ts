@@ -1,7 +1,6 @@
 /** What commands say about the profile `fast`. */
 import { describe, expect, test } from "vitest"
 import { changeRiskLines, profileLines } from "../../../node-agent/cli/config/check/profile-lines.ts"
-import { suggestionsFor } from "../../../node-agent/cli/joining/suggestions.ts"
 import { roundTripTo } from "../../../node-agent/host/joining/reach.ts"
 import { linkThresholdsOf } from "../../../protocol/configuration/profiles.ts"
 import { witnessTable } from "../../simulation/faults/topology.ts"
@@ -42,33 +41,6 @@ describe("config check", () => {
 })
 
 describe("init and join", () => {
-  async function suggested(file: object, trip: number | undefined, obstacles: readonly string[] = []) {
-    const config = accepted(parse(file))
-    const measure = { roundTripTo: async () => trip, obstaclesHere: async () => obstacles }
-    const lines = await Promise.all(
-      config.nodes.slice(0, 1).map((self) => suggestionsFor(config, self, measure)),
-    )
-    return lines.flat().join("\n")
-  }
-
-  test("suggest it with its command", async () => {
-    expect(await suggested(oneSite(3), 0.3)).toMatch(
-      /round trip 0.3 ms.*'profile = "fast"' \| quorumbeat config/s,
-    )
-  })
-
-  test.each([
-    ["a slow link", oneSite(3), 1.1, []],
-    ["a link that could not be measured", oneSite(3), undefined, []],
-    ["an unfit machine", oneSite(3), 0.3, ["no SCHED_FIFO"]],
-    ["a single node", oneSite(1), 0.3, []],
-    ["six nodes", oneSite(6), 0.3, []],
-    ["a chosen profile", { ...oneSite(3), profile: "relaxed" }, 0.3, []],
-    ["chosen timings", { ...oneSite(3), timings: { lease_ms: 900 } }, 0.3, []],
-  ])("do not suggest it with %s", async (_, file, trip, obstacles) => {
-    expect(await suggested(file, trip, obstacles)).toBe("")
-  })
-
   test("measure a round trip without an agent at the other end", async () => {
     const place = { host: "127.0.0.1", port: 44_001 }
     expect(await roundTripTo(place, place)).toBeGreaterThan(0)
