@@ -3,8 +3,13 @@ import { readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import type { Unit } from "./systemctl.ts"
 
+export const controlGroups = "/sys/fs/cgroup"
+
 /** `root` is where control groups are mounted. A process of another PID namespace is listed as 0. */
-export function processesOf({ ControlGroup, Slice, Id }: Unit, root: string): readonly number[] {
+export function processesOf(
+  { ControlGroup, Slice, Id }: Pick<Unit, "ControlGroup" | "Slice" | "Id">,
+  root: string,
+): readonly number[] {
   // systemd may have forgotten a unit whose control group still exists.
   const group = ControlGroup || join(sliceFolder(Slice), Id)
   // With cgroup v1, systemd's hierarchies are in subdirectories.

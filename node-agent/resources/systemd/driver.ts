@@ -30,7 +30,7 @@ import {
   type Resource,
 } from "../resource.ts"
 import { checkUnit, unmanagedMounts } from "./check.ts"
-import { processesOf } from "./control-group.ts"
+import { controlGroups, processesOf } from "./control-group.ts"
 import type { SystemdResource as SystemdConfig } from "./description.ts"
 import {
   findingOnOwner,
@@ -76,7 +76,7 @@ export interface SystemdPlaces {
   readonly controlGroups: string
 }
 
-const places: SystemdPlaces = { systemctl: systemctlPath, controlGroups: "/sys/fs/cgroup" }
+const places: SystemdPlaces = { systemctl: systemctlPath, controlGroups }
 
 export class SystemdResource implements Resource {
   readonly config: SystemdConfig

@@ -17,7 +17,7 @@ const properties = [
   ...["Type", "RemainAfterExit", "Accept", "ControlGroup", "Slice", "SendSIGKILL"],
   ...["TimeoutStartUSec", "TimeoutStopUSec", "RestartUSec", "InvocationID"],
   ...["Wants", "Requires", "BindsTo", "Upholds", "Triggers", "ConsistsOf", "PropagatesStopTo"],
-  ...["WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy"],
+  ...["WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy", "After"],
 ] as const
 
 export type Property = (typeof properties)[number]
