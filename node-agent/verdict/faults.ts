@@ -8,6 +8,7 @@ import { isConfigurationRefused, partsOf, restored } from "../core/quorum/witnes
 import type { CloneStatus } from "../core/service/clones.ts"
 import { gateFaultText } from "../core/step/obstacle.ts"
 import { primaryDown, writesMissing } from "../core/step/replica.ts"
+import { cannotStoreText } from "../core/ticket/reports/disks.ts"
 import type { StatusAnswer } from "../host/control/api/local-api.ts"
 import { unableAdvice, witnessAdvice } from "./advice/advice.ts"
 import { savedGateRemedy } from "./advice/saved-gate.ts"
@@ -46,7 +47,9 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
     ...cutPaths(status),
     ...witnessFaults(status, from),
     ...clock_problems.map((text) => problem(text, command("quorumbeat explain clock-rate-off"))),
-    ...file_problems.map((text) => problem(text, "Free some space, or repair the disk.")),
+    ...[...file_problems, ...diskTexts(status)].map((text) =>
+      problem(text, "Free some space, or repair the disk."),
+    ),
     ...profileFaults(answer),
     ...linkFaults(answer, from),
     ...maintenanceIn(status),
@@ -82,6 +85,14 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
         ]
       : []),
   ]
+}
+
+/** `file_problems` has the error of this node's own failing disk. */
+function diskTexts({ faulty_disks = [], node: self }: Status): readonly string[] {
+  return faulty_disks.flatMap(({ node, fault }) => {
+    if (fault === "full") return `the disk of ${node}'s state directory is full`
+    return node === self.name ? [] : cannotStoreText(node)
+  })
 }
 
 /** The owner knows all of them in full. The other members know the first of each service. */

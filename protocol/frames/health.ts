@@ -4,7 +4,7 @@
  * because a node in trouble must still be able to report.
  *
  *   cpu load u8 (percent), memory pressure u8 (percent), clock deviation i32 (microseconds), clock source u8,
- *   lateness u16 (sixteenths of a millisecond, up to 4.1 s), uplink u8, checksum u32,
+ *   lateness u16 (sixteenths of a millisecond, up to 4.1 s), uplink + 4 * disk u8, checksum u32,
  *   n u8 x ( index u8, state and mode u8: state + 8 if manual ), ascending by index
  */
 import { assert } from "../assert.ts"
@@ -14,6 +14,7 @@ import { type Millis, millis } from "../units.ts"
 
 const clockSources = ["none", "ntp", "ptp", "unsynchronised"] as const
 export const uplinkStates = ["ok", "failing", "unknown"] as const
+const diskFaults = [undefined, "full", "failing"] as const
 const serviceStates = ["stopped", "starting", "running", "stopping", "failed", "blocked"] as const
 
 /**
@@ -22,6 +23,8 @@ const serviceStates = ["stopped", "starting", "running", "stopping", "failed", "
 export type ClockSource = (typeof clockSources)[number]
 /** The node's own connection to the witness. */
 export type UplinkState = (typeof uplinkStates)[number]
+/** `full`: the node still stores its record, in reserved space. `failing`: a write fails or hangs. */
+export type DiskFault = NonNullable<(typeof diskFaults)[number]>
 export type ServiceHealthState = (typeof serviceStates)[number]
 
 export interface ServiceHealth {
@@ -42,6 +45,8 @@ export interface HealthEntry {
   /** The worst lateness of the node's event loop since its last entry. */
   readonly lateness: Millis
   readonly uplink: UplinkState
+  /** Of the state directory. Sent from protocol version 5 on. */
+  readonly disk?: DiskFault | undefined
   /**
    * First 8 hex digits of the configuration's checksum. While members differ, services are locked (SPEC S11).
    */
@@ -68,7 +73,7 @@ export function encodeHealth(entry: HealthEntry): Uint8Array {
   writer.i32(saturated(entry.clockDeviationMicros, -0x8000_0000, 0x7fff_ffff))
   writer.u8(clockSources.indexOf(entry.clockSource))
   writer.u16(saturated(entry.lateness * unitsPerMilli, 0, u16Max))
-  writer.u8(uplinkStates.indexOf(entry.uplink))
+  writer.u8(uplinkStates.indexOf(entry.uplink) + diskUnit * diskFaults.indexOf(entry.disk))
   writer.u32(fromHex8(entry.configChecksum))
   writer.u8(entry.services.length)
   for (const service of entry.services) {
@@ -87,7 +92,7 @@ export function decodeHealth(bytes: Uint8Array): Result<HealthEntry, HealthError
     clockDeviationMicros: reader.i32(),
     clockSource: readWord(reader, clockSources, reader.u8()),
     lateness: millis(reader.u16() / unitsPerMilli),
-    uplink: readWord(reader, uplinkStates, reader.u8()),
+    ...readUplinkAndDisk(reader),
     configChecksum: toHex8(reader.u32()),
     services: readServices(reader),
   }
@@ -96,7 +101,16 @@ export function decodeHealth(bytes: Uint8Array): Result<HealthEntry, HealthError
 
 const fixedBytes = 15
 const manualBit = 8
+const diskUnit = 4
 const unitsPerMilli = 16
+
+function readUplinkAndDisk(reader: ByteReader): Pick<HealthEntry, "uplink" | "disk"> {
+  const code = reader.within(reader.u8(), 0, diskUnit * diskFaults.length - 1)
+  return {
+    uplink: readWord(reader, uplinkStates, code % diskUnit),
+    disk: diskFaults[Math.floor(code / diskUnit)],
+  }
+}
 
 function readServices(reader: ByteReader): readonly ServiceHealth[] {
   const count = reader.within(reader.u8(), 0, healthServicesMax)

@@ -84,6 +84,13 @@ export class Troubles {
     disk[how]()
   }
 
+  /** Like a full copy-on-write file system, on which the record's reserve is of no use. */
+  async exhaustBeyondReserve(): Promise<void> {
+    await this.exhaust("state")
+    this.#machine.run("sh", "-c", 'rm "$0"/state.json.reserve-*', this.#machine.folder("state"))
+    await this.exhaust("state")
+  }
+
   /** The agent finds an empty file system in place of the directory, on which nothing can be written. */
   makeReadOnly(disk: Disk): void {
     const folder = this.#machine.folder(disk)

@@ -14,6 +14,7 @@ import {
   firstClaimant,
   takeoverAt,
   takeoversOfTicket,
+  unableToStoreAt,
   witnessPathAt,
 } from "../ticket/reports/standby-reports.ts"
 import { otherSitesOf } from "../ticket/set-voters.ts"
@@ -61,13 +62,21 @@ function successorSite({ node, now }: SiteSnapshot, service: ServiceConfig): Suc
   if (!able.some((site) => heard.includes(site)))
     return { reason: { code: "sites-unreachable", names: able }, by_design: false }
   const voters = heard.filter(
-    (site) => standingAt(node, site) !== "minority" && causeAt(node, service, site) !== "no-quorum",
+    (site) =>
+      standingAt(node, site) !== "minority" &&
+      causeAt(node, service, site) !== "no-quorum" &&
+      !unableToStoreAt(node, site),
   )
   const needsWitness = !winsTicket(config, service.ticket, voters, false)
   const claiming = voters.filter((site) => !needsWitness || witnessPathAt(node, site).state !== "failing")
   const site = firstClaimant(claiming, (each) => takeoversOfTicket(node, service.ticket, each)) ?? voters[0]
-  if (site === undefined || !winsTicket(config, service.ticket, voters, true))
-    return { reason: { code: "sites-unable-to-vote" }, by_design: false }
+  if (site === undefined || !winsTicket(config, service.ticket, voters, true)) {
+    const [name] = heard.flatMap((each) => unableToStoreAt(node, each) ?? [])
+    return {
+      reason: name ? { code: "cannot-store", node: name } : { code: "sites-unable-to-vote" },
+      by_design: false,
+    }
+  }
   if (!able.includes(site)) return { reason: { code: "claimant-may-not-run", site }, by_design: true }
   const takeover = takeoverAt(node, service, site)
   if (takeover.readiness === "not-ready") {

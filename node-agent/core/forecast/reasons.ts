@@ -2,6 +2,7 @@
 import { leads } from "../../../protocol/public-phrases.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
 import { type Reason, reasonText } from "../service/coordinator/reasons.ts"
+import { cannotStoreText } from "../ticket/reports/disks.ts"
 
 export type FailoverReason =
   | { readonly code: keyof typeof fixed | "confirm-stopped" | "writes-only-here" | "vote-awake" }
@@ -9,6 +10,7 @@ export type FailoverReason =
   | { readonly code: "sites-unreachable" | "state-lost"; readonly names: readonly string[] }
   | { readonly code: "ticket-by-witness" | "too-few-votes" | "earlier-holder"; readonly ticket: string }
   | { readonly code: "vote-not-renewed"; readonly ticket: string; readonly names: readonly string[] }
+  | { readonly code: "cannot-store"; readonly node: string }
   | { readonly code: "placement"; readonly reason: Reason }
   /** Words that a driver, a check of the witness's path or another site has supplied. */
   | {
@@ -63,6 +65,8 @@ export function failoverText(reason: FailoverReason, from: Viewpoint = onThisNod
       return `the witness's vote would be needed, and may still be bound to an earlier holder of ticket ${reason.ticket}`
     case "vote-not-renewed":
       return `the vote of ${reason.names.join(" and ")} for ticket ${reason.ticket} has not been renewed`
+    case "cannot-store":
+      return cannotStoreText(reason.node)
     case "placement":
       return reasonText(reason.reason)
     case "reported":

@@ -10,7 +10,8 @@ import { awaitedIn } from "../replicated/in-sync.ts"
 import { configInForce } from "../service/grade.ts"
 import { nameOf } from "../step/step.ts"
 import { isHeard, newestSet, siteOf } from "../ticket/in-sync-sites.ts"
-import { type Failovers, failoversAfter } from "./failovers.ts"
+import { unableToStore } from "../ticket/reports/disks.ts"
+import { type Failovers, failoversAfter, takesTicketAlong } from "./failovers.ts"
 import {
   delayed,
   doubted,
@@ -22,7 +23,7 @@ import {
   type Trouble,
 } from "./impact.ts"
 import { otherSites, takenOver } from "./other-sites.ts"
-import { quorumOf, quorumWait, ticketAmong } from "./votes.ts"
+import { quorumOf, quorumWait, type Retention, ticketAmong } from "./votes.ts"
 
 export type Impacts = ReadonlyMap<ServiceName, Impact>
 
@@ -64,10 +65,33 @@ export function continuing(
     if (ticket.isCutOff) return delayed(withoutRights(snapshot, each, ticket.trouble), forming)
     if (ticket.trouble !== undefined) return stops(ticket.trouble)
     const impact = impactHere(each)
-    return impact && doubted(afterWait(snapshot, each, impact, wait), doubt ?? ticket.doubt)
+    const disk = storing(snapshot, each, rest, needsWitness)
+    if (impact !== undefined && disk.trouble !== undefined) return stops(disk.trouble)
+    return impact && doubted(afterWait(snapshot, each, impact, wait), doubt ?? ticket.doubt ?? disk.doubt)
   }
 
   return impactsOf(running, impactOf)
+}
+
+/**
+ * All of `rest` must store a new quorum epoch before an assignment, and each new in-sync set (SPEC D8).
+ * Otherwise a membership needs a write only now and then.
+ */
+function storing(
+  { node, view }: SiteSnapshot,
+  { service, owner }: Running,
+  rest: readonly NodeId[],
+  needsWitness: boolean,
+): Retention {
+  const name = unableToStore(node, rest)
+  if (name === undefined) return {}
+  const reason = { code: "cannot-store", node: name } as const
+  const isLost = (id: NodeId) => view.members.includes(id) && !rest.includes(id)
+  const inSync = service.replicas === true ? awaitedIn(newestSet(node, service)) : []
+  const isStuck = (needsWitness && isLost(owner)) || inSync.some(isLost)
+  return isStuck && !takesTicketAlong(node.config, service)
+    ? { trouble: { reason, by_design: false } }
+    : { doubt: reason }
 }
 
 /** Leaves out services without an impact, which are stopping anyway. */
@@ -109,8 +133,11 @@ export function staying(snapshot: SiteSnapshot, each: Running, lost: readonly No
   const isFar = sites.some((site) => site !== siteOf(node, owner))
   const patience = isFar ? wanPatience(timings, service.patience) : service.patience
   const within_ms = sites.length > 0 ? Math.ceil(writePause(timings, patience)) : 0
+  const impact: Impact = { outcome: "survived", within_ms, nodes: [nameOf(node, owner)] }
+  const name = isFar ? unableToStore(node) : undefined
   return (
-    withoutWrites(snapshot, each, lost) ?? { outcome: "survived", within_ms, nodes: [nameOf(node, owner)] }
+    withoutWrites(snapshot, each, lost) ??
+    doubted(impact, name ? { code: "cannot-store", node: name } : undefined)
   )
 }
 

@@ -7,6 +7,8 @@ export interface StandbyReport {
   readonly services: ReadonlyMap<ServiceName, Takeover>
   /** Whether the site would get the witness's vote. Undefined if there is no witness. */
   readonly witness: WitnessPath | undefined
+  /** A member that cannot store its record, so the site cannot change its votes (SPEC D8). */
+  readonly cannotStore?: string | undefined
 }
 
 /** Whether the site would run the service if it had the ticket. Says nothing of votes or of data. */
@@ -36,6 +38,7 @@ export type WitnessPath =
 export interface StandbyEntries {
   readonly services: readonly (Takeover & { readonly of: readonly number[] })[]
   readonly witness?: WitnessPath | undefined
+  readonly cannotStore?: string | undefined
 }
 
 /** `stopped`: on purpose. `maintenance`: not running, and left to the operator. `down`: it should run. */

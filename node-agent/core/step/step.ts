@@ -64,6 +64,10 @@ export function noteUnwritten(node: StepState, problem: string): void {
   node.durable = { ...node.durable, problem }
 }
 
+export function noteDisk(node: StepState, disk: HealthEntry["disk"]): void {
+  if (node.health.disk !== disk) updateHealth(node, { disk })
+}
+
 /** `problem` is undefined if lease files can be written. */
 export function noteLeaseFiles(node: StepState, problem: string | undefined): void {
   node.unwrittenLeases = problem

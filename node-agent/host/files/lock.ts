@@ -50,8 +50,8 @@ export function takeLock(path: string, seconds: number): LockResult {
     { stdio: ["ignore", "ignore", "pipe", descriptor], encoding: "utf8" },
   )
   if (status === 0) {
-    ftruncateSync(descriptor)
-    writeSync(descriptor, `${process.pid}\n`, 0)
+    // Emptying the file first would give its block away, and a full disk might not return it.
+    ftruncateSync(descriptor, writeSync(descriptor, `${process.pid}\n`, 0))
     return { kind: "locked", descriptor }
   }
   closeSync(descriptor)

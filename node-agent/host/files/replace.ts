@@ -9,7 +9,7 @@
  * - `replacement`: once the function has returned, the new file is durable.
  */
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs"
-import { open, rename, writeFile } from "node:fs/promises"
+import { appendFile, link, open, rename, rm, stat, writeFile } from "node:fs/promises"
 import { dirname } from "node:path"
 import { attempt } from "../../../protocol/result.ts"
 
@@ -51,6 +51,41 @@ export async function replaceFile(
   await writeFile(`${path}.new`, content, { mode, flush: survives !== "nothing" })
   await rename(`${path}.new`, path)
   if (survives === "replacement") await syncDirectory(path)
+}
+
+/** Allocates two files of at least `bytes` each for `replaceFromReserve`. */
+export async function keepReserve(path: string, bytes: number, mode: number): Promise<void> {
+  for (const reserve of reservesOf(path)) {
+    const { size } = await stat(reserve).catch(() => ({ size: 0 }))
+    // An interrupted replacement leaves a reserve as `<path>.new`, which `replaceFile` then renames.
+    if (size >= bytes || (size > 0 && (await isSameFile(reserve, path)))) continue
+    await appendFile(reserve, " ".repeat(bytes - size), { mode, flush: true })
+  }
+}
+
+/**
+ * Durably replaces a file without allocating or freeing a block, so no other writer can take the space. The
+ * reserve that is not in use is overwritten, and `path` becomes a hard link to it. `padded` returns the
+ * content with at least the given length.
+ */
+export async function replaceFromReserve(path: string, padded: (bytes: number) => string): Promise<void> {
+  const [first, second] = reservesOf(path)
+  const reserve = (await isSameFile(first, path)) ? second : first
+  // After an interrupted replacement, the disk may still have this reserve as `path`.
+  await syncDirectory(path)
+  await writeFile(reserve, padded((await stat(reserve)).size), { flag: "r+", flush: true })
+  await rm(`${path}.new`, { force: true })
+  await link(reserve, `${path}.new`)
+  await rename(`${path}.new`, path)
+  await syncDirectory(path)
+}
+
+async function isSameFile(a: string, b: string): Promise<boolean> {
+  return (await stat(a, { bigint: true })).ino === (await stat(b, { bigint: true })).ino
+}
+
+function reservesOf(path: string): readonly [string, string] {
+  return [`${path}.reserve-1`, `${path}.reserve-2`]
 }
 
 /**

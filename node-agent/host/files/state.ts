@@ -24,7 +24,7 @@ import {
 } from "../../../protocol/units.ts"
 import type { DurableState } from "../../core/step/durable.ts"
 import { monotonicNow } from "../kernel/clock.ts"
-import { replaceFile } from "./replace.ts"
+import { keepReserve, replaceFile, replaceFromReserve } from "./replace.ts"
 
 export const stateFileName = "state.json"
 /** After this long without a write, a test write warns operators early if the disk is not writable. */
@@ -32,6 +32,8 @@ const trialInterval = millis(30_000)
 /** Retry delay in ms. It doubles from the minimum up to the maximum. */
 const retryDelayMin = 200
 const retryDelayMax = 5_000
+/** The record can grow by this many bytes while the disk is full. */
+const reserveMargin = 65_536
 
 export type StateLoad =
   | { readonly kind: "ok"; readonly state: DurableState }
@@ -81,8 +83,10 @@ function readState(text: string): StateLoad {
   return { kind: "ok", state }
 }
 
-export function encodeState(state: DurableState): string {
-  const record = JSON.stringify(state)
+/** Spaces after the record pad the text to `bytes`. */
+export function encodeState(state: DurableState, bytes = 0): string {
+  const json = JSON.stringify(state)
+  const record = json + " ".repeat(Math.max(0, bytes - Buffer.byteLength(`${json}\n${digestLine("")}\n`)))
   return `${record}\n${digestLine(record)}\n`
 }
 
@@ -113,10 +117,28 @@ export function replaceState(directory: string, state: DurableState): Promise<vo
   return replaceFile(path, encodeState(state), { mode: 0o600, survives: "replacement" })
 }
 
+/** Like `replaceState`, but also on a full disk (SPEC D7). Returns whether the disk is full. */
+async function storeState(directory: string, state: DurableState): Promise<boolean> {
+  const path = join(directory, stateFileName)
+  try {
+    await replaceState(directory, state)
+  } catch (cause) {
+    // An exceeded quota has no error code in Node, so the reserve is tried after any failure.
+    await replaceFromReserve(path, (bytes) => encodeState(state, bytes)).catch(() => Promise.reject(cause))
+    return true
+  }
+  // Rounded up, so that a write rarely has to extend the reserve.
+  const bytes = (Math.ceil(Buffer.byteLength(encodeState(state)) / reserveMargin) + 1) * reserveMargin
+  return await keepReserve(path, bytes, 0o600).then(
+    () => false,
+    () => true,
+  )
+}
+
 export interface StateWriterOptions {
   readonly directory: string
   /** This write and all earlier ones are on disk. */
-  readonly persisted: (write: number) => void
+  readonly persisted: (write: number, isFull: boolean) => void
   /** This write is not on disk. It, or a newer one, will be retried. */
   readonly failed: (write: number, reason: string) => void
   /** Defaults to 30 s. */
@@ -162,9 +184,9 @@ export class StateWriter {
       this.#last = next
       this.#lastAt = monotonicNow()
       try {
-        await replaceState(this.#options.directory, next.state)
+        const isFull = await storeState(this.#options.directory, next.state)
         this.#delay = retryDelayMin
-        this.#options.persisted(next.write)
+        this.#options.persisted(next.write, isFull)
       } catch (cause) {
         this.#waiting ??= next
         this.#retryLater()

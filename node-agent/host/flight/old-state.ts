@@ -109,6 +109,8 @@ const conversions: readonly Conversion[] = [
     path: "view",
     convert: added({ fileVotes: [], replicas: new Map(), settling: new Map(), fileDifferences: new Map() }),
   },
+  { path: "health", convert: added({ disk: undefined }) },
+  { path: "peers.*.health", convert: added({ disk: undefined }) },
   { path: "view.phases.*.*", convert: withCause },
   {
     path: "witness",

@@ -224,7 +224,7 @@ describe("a full disk for the durable record", () => {
     const full = troublesOf(lab.ownerAgent())
     const others = lab.others(full.agent)
     const [lost] = others
-    await full.exhaust("state")
+    await full.exhaustBeyondReserve()
     try {
       await lost?.kill()
       // What comes back begins with a ring sequence far ahead of what the others have stored.
@@ -245,7 +245,7 @@ describe("a full disk for the durable record", () => {
     if (agent === undefined) throw new Error("there is one machine only")
     const machine = troublesOf(agent)
     await agent.kill()
-    await machine.exhaust("state")
+    await machine.exhaustBeyondReserve()
     const silentSince = now()
     writeFileSync(agent.node.logFile, "")
     agent.start()

@@ -12,7 +12,8 @@ import { witnessDoubt, witnessTrouble } from "../../quorum/witness-trouble.ts"
 import type { NotReadyCause, StandbyEntries, Takeover, WitnessPath } from "../../step/standby.ts"
 import { nameOf } from "../../step/step.ts"
 import { isHeard, siteOf } from "../../ticket/in-sync-sites.ts"
-import { takeoverAt } from "../../ticket/reports/standby-reports.ts"
+import { unableToStore } from "../../ticket/reports/disks.ts"
+import { takeoverAt, unableToStoreAt } from "../../ticket/reports/standby-reports.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
 import { type ExcludedNode, excludedText, reasonClause, reasonText } from "../coordinator/reasons.ts"
 import { unfenceableElsewhere } from "../grade.ts"
@@ -110,7 +111,11 @@ export function standbyEntries(node: ServiceState, now: Instant): StandbyEntries
     const key = JSON.stringify(takeover)
     entries.set(key, { ...takeover, of: [...(entries.get(key)?.of ?? []), position] })
   }
-  return { services: [...entries.values()], witness: node.config.witness && witnessPathHere(node) }
+  return {
+    services: [...entries.values()],
+    witness: node.config.witness && witnessPathHere(node),
+    cannotStore: unableToStore(node),
+  }
 }
 
 /** What another site reports about the services whose ticket this one holds. */
@@ -161,7 +166,7 @@ export function standbySiteOf(
 function votesWithout(node: ServiceState, { ticket }: ServiceConfig, holder: SiteId): StandbySite {
   const { config, self } = node
   const voters = sitesOfTicket(node, ticket).filter(
-    (site) => site === self.site || (site !== holder && isHeard(node, site)),
+    (site) => site === self.site || (site !== holder && isHeard(node, site) && !unableToStoreAt(node, site)),
   )
   if (winsTicket(config, ticket, voters, false)) return { readiness: "ready" }
   if (!winsTicket(config, ticket, voters, true))

@@ -16,6 +16,8 @@ import { haveSameConfiguration } from "../../ring/marks.ts"
 import type { Readiness, Unreadiness } from "../../step/replica.ts"
 import { nameOf } from "../../step/step.ts"
 import { newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
+import { cannotStoreText, unableToStore } from "../../ticket/reports/disks.ts"
+import { unableToStoreAt } from "../../ticket/reports/standby-reports.ts"
 import { type SilentVoter, silentVoters } from "../../ticket/set-voters.ts"
 import { witnessVoter } from "../../ticket/votes.ts"
 import { mayBeAwake } from "../../ticket/waking.ts"
@@ -97,7 +99,11 @@ export function heldBack(node: ServiceState, service: ServiceConfig, now: Instan
     return { cause: "manual", reason: `an operator has to start it at ${site} (mode manual)` }
   if (code === "configuration-spreading" || !haveSameConfiguration(node))
     return { cause: "configuration-differs", reason: `not all nodes have the configuration of ${site}` }
-  return undefined
+  return cannotStore(unableToStore(node))
+}
+
+function cannotStore(name: string | undefined): Unreadiness | undefined {
+  return name === undefined ? undefined : { cause: "unable", reason: cannotStoreText(name) }
 }
 
 /** Ignores the data, because the node is in sync and reports its position only once the primary is gone. */
@@ -128,7 +134,8 @@ function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId):
   }
   const ofSite = (site: SiteId): Unreadiness | undefined => {
     const { heard, silent: isSilent } = sites.get(site) ?? {}
-    if (site === self.site || (heard !== undefined && !isSilent)) return troubleOf(site)
+    if (site === self.site || (heard !== undefined && !isSilent))
+      return troubleOf(site) ?? cannotStore(unableToStoreAt(node, site))
     return { cause: "site-unheard", reason: `${self.site} cannot reach ${site}, whose vote would be needed` }
   }
   const outage = outageOfSites(node, [lost])

@@ -21,7 +21,7 @@ export function standbyIn(
     const { of: _, ...takeover } = entry
     return [[name, takeover] as const]
   })
-  return { services: new Map(services), witness: standby.witness }
+  return { services: new Map(services), witness: standby.witness, cannotStore: standby.cannotStore }
 }
 
 function reportOf(node: TicketsState, site: SiteId): StandbyReport | undefined {
@@ -34,6 +34,10 @@ export function takeoverAt(node: TicketsState, { name, nodes }: ServiceConfig, s
     return { readiness: "not-ready", cause: "placement-rule", reason: `no node of ${site} may run it` }
   const reason = `site ${site} has not confirmed that it could run ${name}`
   return reportOf(node, site)?.services.get(name) ?? { readiness: "unknown", reason }
+}
+
+export function unableToStoreAt(node: TicketsState, site: SiteId): string | undefined {
+  return reportOf(node, site)?.cannotStore
 }
 
 export function witnessPathAt(node: TicketsState, site: SiteId): WitnessPath {

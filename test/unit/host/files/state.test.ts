@@ -2,10 +2,12 @@ import { execFileSync } from "node:child_process"
 import {
   closeSync,
   constants,
+  linkSync,
   mkdirSync,
   openSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   unlinkSync,
   writeFileSync,
@@ -100,6 +102,24 @@ describe("writing the durable record", () => {
 })
 
 describe("a disk under the durable record", () => {
+  it("[D7] that is full takes records in the reserve, and the current one is never overwritten", async () => {
+    const directory = temporaryDirectory()
+    const path = join(directory, stateFileName)
+    const { writer, persisted, failures } = writerOf(directory)
+    const inodes: number[] = []
+    for (const write of [1, 2, 3, 4, 5]) {
+      if (write > 1 && write < 5) symlinkSync("/dev/full", `${path}.new`)
+      // As after a crash in the middle of a write to the reserve.
+      if (write === 5) linkSync(`${path}.reserve-2`, `${path}.new`)
+      writer.write(write, record(10 ** (6 - write)))
+      await eventually(() => persisted.includes(write))
+      expect(loadState(directory, "lab", nodeId(1))).toEqual({ kind: "ok", state: record(10 ** (6 - write)) })
+      inodes.push(statSync(path).ino)
+    }
+    expect(inodes.slice(1, 4)).toEqual([1, 2, 1].map((each) => statSync(`${path}.reserve-${each}`).ino))
+    expect([readFileSync(path, "utf8"), failures]).toEqual([encodeState(record(10)), []])
+  })
+
   it("[D1] is tried when nothing was written for a while", async () => {
     const directory = temporaryDirectory()
     const { writer, persisted, failures } = writerOf(directory, millis(20))
