@@ -30,7 +30,7 @@ const corosyncPages = ["proxmox-page", "pcs-page", "qnetd-changes", "forced-quor
 
 const cutOvers = ["from-keepalived", "from-pacemaker"]
 
-const firstYear = ["routine-page"]
+const firstYear = ["routine-page", "plain-reboot"]
 
 const withContainers = [
   ...firstYear,
@@ -179,7 +179,13 @@ export const needs: readonly Need[] = [
   },
   // The OCF agent for file systems calls it.
   program("modprobe", "kmod", ["chaos", "ocf-agents"]),
-  program("mkfs.ext4", "e2fsprogs", ["chaos", "recipes", "postgresql-hung-disk", "ocf-agents"]),
+  program("mkfs.ext4", "e2fsprogs", [
+    "chaos",
+    "recipes",
+    "postgresql-hung-disk",
+    "ocf-agents",
+    "routine-page",
+  ]),
   {
     what: "libfaketime",
     isThere: () => fakeTimeLibrary() !== undefined,
@@ -192,6 +198,7 @@ export const needs: readonly Need[] = [
     package: "postgresql-15",
     tests: [
       "service-add",
+      "plain-reboot",
       "adding-sites",
       "chaos",
       "driver-contract",
@@ -381,7 +388,7 @@ export const needs: readonly Need[] = [
     "debian-package",
     ...corosyncPages,
   ]),
-  program("runlevel", "systemd-sysv", ["debian-units", "service-add", "recipes", ...cutOvers]),
+  program("runlevel", "systemd-sysv", [...firstYear, "debian-units", "service-add", "recipes", ...cutOvers]),
   program("systemd-nspawn", "systemd-container", [
     ...withContainers,
     "ansible",
