@@ -17,6 +17,8 @@ const exceptions = [
   "protocol/configuration/toml/advice.ts",
   // Marks in stored formats.
   ...inFolder("node-agent", "host/spares/shared-disk", "qnetd/host/corosync-conf"),
+  // Withholds from the witness all text but known phrases, because it may quote a program.
+  "node-agent/host/control/witness/redaction.ts",
   // Removes a secret from any text.
   "worker/alert-service/heartbeat.ts",
   // Puts the file name before the `LINE:COLUMN:` of the witness's API.
@@ -34,6 +36,8 @@ const patterns = [
   new RegExp(`\\.(test|exec)\\([\\w.?]*${sentence}`),
   // A search for words or a label in any text.
   new RegExp(`${search}["\`][^"\`]*([a-z}] [a-z]| [a-z]+ |[a-z]: )`),
+  // A pattern that is built from phrases.
+  /new RegExp\(.*(sentenceOf|Text)\(/,
   // A comparison with words. "fence device" is a member of a union type.
   /([!=]==|\bcase) "(?!fence device")[a-z]+ [a-z]/,
 ]
