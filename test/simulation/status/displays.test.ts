@@ -6,6 +6,9 @@ import { stripVTControlCharacters } from "node:util"
 import { describe, expect, test } from "vitest"
 import { findingsIn } from "../../../node-agent/cli/check.ts"
 import { coloured } from "../../../node-agent/cli/colour.ts"
+import { resultOf } from "../../../node-agent/cli/doctor/check.ts"
+import { clusterChecks } from "../../../node-agent/cli/doctor/checks/cluster.ts"
+import { faultsOf } from "../../../node-agent/cli/rehearse/refusals.ts"
 import { formatDetails } from "../../../node-agent/cli/status/screen.ts"
 import { formatSummary } from "../../../node-agent/cli/status/summary.ts"
 import { verdictMetrics } from "../../../node-agent/host/control/metrics/verdict-metrics.ts"
@@ -108,6 +111,19 @@ describe.each(sceneNames)("%s", (name) => {
     const { result, lines } = findingsIn(answer)
     expect(result).toBe(shownStates[state].check)
     expect(lines[0]).toContain(`next failure ${next_failure.outcome.replace("-", " ")} |`)
+  })
+
+  test("doctor passes the next failure only if it is survived", async () => {
+    // This check reads nothing else of the machine.
+    const findings = await clusterChecks
+      .find(({ id }) => id === "next-failure")
+      ?.find({ agent: answer } as never)
+    const results = { survived: "pass", "not-survived": "warn", unknown: "unknown" }
+    expect(findings?.map(resultOf)[0]).toBe(results[next_failure.outcome])
+  })
+
+  test("rehearse refuses a cluster that is not healthy", () => {
+    expect(faultsOf(answer).length === 0).toBe(state === "healthy")
   })
 
   test("the metrics show the verdict", () => {
