@@ -19,6 +19,6 @@ test.each(relations)("the largest file in which each service names all others in
 test("[C18] a circle in the densest order is found, and reported once", () => {
   const errors = errorsOf(parse(withValue(largestConfig("after"), ["service", 0, "after"], ["s32"])))
   expect(errors.map(({ message }) => message)).toEqual([
-    "[C18] found a dependency cycle: s1 waits for s32 waits for s1",
+    "found a dependency cycle: s1 waits for s32 waits for s1 [C18]",
   ])
 })

@@ -49,3 +49,14 @@ it("[W29] marks that are too long are dropped, and the post is answered", async 
   expect(await post(0, "x".repeat(listCharactersMax))).toEqual(["first"])
   expect(await post(1, "x".repeat(listCharactersMax + 1))).toEqual(["first"])
 })
+
+it("[OR3] orders are written at once, and apart from the marks", async () => {
+  await post(0, "marks")
+  await cluster.node(1).post([], { orders: { base: 0, text: "stop" } })
+  await cluster.node(1).post([], { orders: { base: 1, text: "start" } })
+  await evictDurableObject(cluster.stub)
+  expect(await cluster.node(1).post([])).toMatchObject({
+    marks: [{ version: 1, text: "marks" }],
+    orders: [{ version: 2, text: "start" }],
+  })
+})
