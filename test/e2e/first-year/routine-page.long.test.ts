@@ -73,7 +73,7 @@ task("the cluster shuts down and starts again", async () => {
 
 task("[D7] a standby with a full disk restarts, and takes over", async () => {
   await a2.must(`systemctl stop quorumbeat; cp -a ${state} /disk/state; mount --bind /disk/state ${state}
-mkdir -p /disk/apt /var/cache/apt/archives; mount --bind /disk/apt /var/cache/apt/archives
+mkdir -p /disk/apt/partial /var/cache/apt/archives; mount --bind /disk/apt /var/cache/apt/archives
 systemd-run --unit filler sh -c 'while :; do dd if=/dev/zero bs=1k >>/disk/apt/a.deb 2>&-; sleep 0.05; done'`)
   await a2.until("[ $(stat -f -c %a /disk) = 0 ]")
   await a2.must("systemctl start quorumbeat")
