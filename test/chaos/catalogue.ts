@@ -4,12 +4,14 @@ import type { CheckOf } from "./check.ts"
 import { failedStops } from "./checks/failed-stops.ts"
 import { fencing } from "./checks/fencing.ts"
 import { honesty } from "./checks/honesty.ts"
+import { memory } from "./checks/memory.ts"
 import { noLeftovers } from "./checks/no-leftovers.ts"
 import { oneOwner } from "./checks/one-owner.ts"
 import { orders } from "./checks/orders.ts"
 import { recovery } from "./checks/recovery.ts"
 import { sharedDisks } from "./checks/shared-disks.ts"
 import { survival } from "./checks/survival.ts"
+import { writes } from "./checks/writes.ts"
 import { addressFaults } from "./faults/addresses.ts"
 import { fenceFaults } from "./faults/fence-devices.ts"
 import { firewallFaults } from "./faults/firewall.ts"
@@ -26,6 +28,7 @@ import { database } from "./services/database.ts"
 import { dependent, disk } from "./services/disks.ts"
 import { keepalived, pacemaker } from "./services/imported.ts"
 import { named } from "./services/named.ts"
+import { nginx } from "./services/nginx.ts"
 import { gatedPort } from "./services/port.ts"
 import type { Service } from "./services/service.ts"
 import { siteAddresses } from "./services/site-addresses.ts"
@@ -44,6 +47,7 @@ export const services: readonly Service[] = [
   dependent,
   keepalived,
   pacemaker,
+  nginx,
 ]
 
 export const steps: readonly Step[] = [
@@ -68,5 +72,7 @@ export const checks: readonly CheckOf[] = [
   sharedDisks,
   failedStops,
   orders,
+  writes,
+  memory,
   fencing,
 ]

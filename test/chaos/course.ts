@@ -4,7 +4,7 @@ import { services, steps } from "./catalogue.ts"
 import { between, pick, shuffled } from "./chance.ts"
 import { type LayoutName, layoutNames, layouts, type Plan } from "./plan.ts"
 
-export interface Course extends Pick<Plan, "profile"> {
+export interface Course extends Pick<Plan, "profile" | "spared"> {
   readonly layout: LayoutName
   /** Names from the catalogue. */
   readonly services: readonly string[]
@@ -16,6 +16,8 @@ export interface Round {
   readonly turns: readonly Turn[]
   /** The next round begins this many ms after the repair, whether or not the cluster has recovered. */
   readonly haste?: number
+  /** The least time in ms until the next round. */
+  readonly lasts?: number
 }
 
 export interface Turn {
@@ -65,8 +67,14 @@ function drawRound(random: Random, names: readonly string[]): Round {
   return draw(random) < 0.25 ? { turns, haste: between(random, 0, 10_000) } : { turns }
 }
 
-export function planOf({ profile, layout, services: names }: Omit<Course, "rounds">): Plan {
-  return { profile, layout, sites: layouts[layout], services: names.map((name) => named(services, name)) }
+export function planOf({ profile, spared, layout, services: names }: Omit<Course, "rounds">): Plan {
+  return {
+    profile,
+    spared,
+    layout,
+    sites: layouts[layout],
+    services: names.map((name) => named(services, name)),
+  }
 }
 
 export function named<T extends { readonly name: string }>(entries: readonly T[], name: string): T {

@@ -1,8 +1,10 @@
 /** `npm run chaos`: real clusters suffer random faults and commands, and are judged by what their users see. */
+
 import { now } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../support/cluster/workplace.ts"
 import { missingFor } from "../support/needs.ts"
 import { drawCourse } from "./course.ts"
+import { enduranceCourse } from "./endurance.ts"
 import { fixedCourses } from "./fixed-courses.ts"
 import { launch } from "./launch.ts"
 import { type Options, readOptions, usage } from "./options.ts"
@@ -36,12 +38,13 @@ async function main(): Promise<number> {
 }
 
 async function runAll(options: Options, program: string): Promise<number> {
-  const { seed: first, seeds, minutes, course: fixed, wishes, shaping } = options
+  const { seed: first, seeds, minutes, course: fixed, endurance, wishes, shaping } = options
   const end = now() + minutes * 60_000
   const { signal } = interruption
   const outcomes: Outcome[] = []
   for (let seed = first; seed < first + seeds && now() < end && !signal.aborted; seed++) {
-    const course = { profile: wishes.profile, ...(fixedCourses[fixed ?? ""] ?? drawCourse(seed, wishes)) }
+    const drawn = endurance === undefined ? drawCourse(seed, wishes) : enduranceCourse(seed, endurance)
+    const course = { profile: wishes.profile, ...(fixedCourses[fixed ?? ""] ?? drawn) }
     const title = fixed === undefined ? `seed ${seed}` : `course ${fixed}`
     if (course.rounds.length === 0) return refuse(`${title}: no step fits the layout ${course.layout}`)
     say(`${title}: ${course.layout} with ${course.services.join(", ")}`)

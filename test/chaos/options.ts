@@ -24,6 +24,7 @@ docs/testing.md. Uses only its own networks, so several can run side by side.
   --services=LIST  any of ${namesOf(services).join(", ")} (drawn)
   --steps=LIST     any of ${namesOf(steps).join(", ")} (all)
   --course=NAME    a fixed course instead: ${Object.keys(fixedCourses).join(", ")}
+  --endurance=N    instead, one cluster of two sites with nginx and PostgreSQL, and one step in each of N minutes
   --reverted       take fixes out of the product, one at a time, and expect a finding for each
   --fixes=LIST     with --reverted, any of ${namesOf(fixes).join(", ")} (all)
 
@@ -36,6 +37,7 @@ export interface Options {
   readonly seeds: number
   readonly minutes: number
   readonly course: string | undefined
+  readonly endurance: number | undefined
   readonly wishes: Wishes
   readonly reverted: readonly Fix[] | undefined
   /** The options that a repetition needs besides the seed. */
@@ -48,7 +50,7 @@ export function readOptions(args: readonly string[]): Options {
   const { values } = parseArgs({
     args,
     options: {
-      ...{ seed: text, seeds: text, minutes: text, rounds: text },
+      ...{ seed: text, seeds: text, minutes: text, rounds: text, endurance: text },
       ...{ profile: text, layout: text, services: text, steps: text, course: text },
       ...{ reverted: { type: "boolean" }, fixes: text },
       help: { type: "boolean", short: "h" },
@@ -66,6 +68,7 @@ export function readOptions(args: readonly string[]): Options {
     seeds: number("seeds", seeds, 1) ?? (minutes === undefined ? 1 : endless),
     minutes: number("minutes", minutes, 1) ?? endless,
     course: oneOf("course", values.course, Object.keys(fixedCourses)),
+    endurance: number("endurance", values.endurance, 4),
     wishes: {
       rounds: number("rounds", values.rounds, 1) ?? 6,
       profile: oneOf("profile", values.profile, profileNames),

@@ -20,6 +20,8 @@ export const profileNames = ["industrial", "energy", "fast"] as const
 export interface Plan {
   /** The default is `industrial`. */
   readonly profile?: (typeof profileNames)[number] | undefined
+  /** A node that no fault is aimed at, so that its processes live as long as the course. */
+  readonly spared?: string | undefined
   readonly layout: LayoutName
   readonly sites: readonly SitePlan[]
   readonly services: readonly Service[]

@@ -22,7 +22,7 @@ export async function runCourse(scene: Scene, { rounds }: Course): Promise<void>
     }
   })
   const stepping = async (): Promise<void> => {
-    for (const round of rounds) await runRound(scene, round, all)
+    for (const round of rounds) await Promise.all([runRound(scene, round, all), sleep(round.lasts ?? 0)])
     if (rounds.at(-1)?.haste !== undefined) for (const { repaired } of all) await repaired?.()
     for (const { end } of all) await end?.()
     isOver = true

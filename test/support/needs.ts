@@ -243,7 +243,7 @@ export const needs: readonly Need[] = [
     ],
   },
   program("dnsmasq", "dnsmasq-base", ["chaos"]),
-  program("nginx", "nginx", withContainers),
+  program("nginx", "nginx", [...withContainers, "chaos"]),
   program("curl", "curl", [
     "import-draft",
     "like-keepalived",

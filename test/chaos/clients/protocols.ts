@@ -1,5 +1,7 @@
 /** How a client asks a service which node serves it. No question waits for an earlier one to time out. */
+
 import { createSocket } from "node:dgram"
+import { get } from "node:http"
 import { now } from "../../support/cluster/waiting.ts"
 import { Connection } from "../../support/postgresql/connection.ts"
 
@@ -13,7 +15,7 @@ export interface Target {
 /** `sent`: when the question was asked. */
 type Answered = (sent: number, node: string, epoch?: string) => void
 
-export const protocols = { echo, postgresql } satisfies Record<
+export const protocols = { echo, http, postgresql } satisfies Record<
   string,
   (target: Target, answered: Answered) => void
 >
@@ -34,9 +36,21 @@ function echo({ host, port, from }: Target, answered: Answered): void {
   setInterval(() => socket.send(now().toFixed(1), port, host, () => undefined), interval)
 }
 
-/** A commit that the server acknowledges. It writes a record, so it waits for the replicas like any other. */
-const write = `SELECT rtrim(pg_read_file('/proc/sys/kernel/hostname'), E'\\n')
-  FROM pg_logical_emit_message(true, 'chaos', '')`
+/** A new connection for each request. The body is the name of the node. */
+function http({ host, port }: Target, answered: Answered): void {
+  setInterval(() => {
+    const sent = now()
+    get({ host, port, agent: false, signal: AbortSignal.timeout(1_000) }, (response) => {
+      response
+        .on("error", () => undefined)
+        .once("data", (node) => response.statusCode === 200 && answered(sent, String(node)))
+    }).on("error", () => undefined)
+  }, 100)
+}
+
+/** A commit that the server acknowledges. `checks/writes.ts` looks for its row. */
+const write = (sent: number): string => `CREATE TABLE IF NOT EXISTS writes (sent text);
+INSERT INTO writes VALUES ('${sent}') RETURNING rtrim(pg_read_file('/proc/sys/kernel/hostname'), E'\\n')`
 
 /** Connections that may wait for a silent server. The oldest is given up. */
 const waitingMax = 8
@@ -47,7 +61,7 @@ function postgresql({ host, port }: Target, answered: Answered): void {
   const connect = (): void => {
     const ask = (): void => {
       const sent = now()
-      connection.ask(write, (answer) => {
+      connection.ask(write(sent), (answer) => {
         heard = now()
         if (answer.kind === "rows") answered(sent, answer.values[0] ?? "")
         for (const other of open.filter((each) => each !== connection)) other.close()

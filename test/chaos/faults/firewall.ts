@@ -1,7 +1,9 @@
 /** What operators and other programs do to a node's nftables rules. */
+
 import { writeFileSync } from "node:fs"
 import type { Machine } from "../../support/machines/machine.ts"
 import { database } from "../services/database.ts"
+import { nginx } from "../services/nginx.ts"
 import { gatedPort } from "../services/port.ts"
 import type { Step } from "../step.ts"
 import { atNode } from "./target.ts"
@@ -29,7 +31,7 @@ export const firewallFaults: readonly Step[] = [
       },
     })),
     // Their ports stay open until the agent is back (SPEC GB4).
-    fits: ({ services }) => !services.includes(gatedPort) && !services.includes(database),
+    fits: ({ services }) => ![gatedPort, nginx, database].some((each) => services.includes(each)),
   },
   atNode("firewall-load", 1, ({ name, machine }) => ({
     text: `another program loads ${manyRules} firewall rules on ${name}`,

@@ -13,11 +13,17 @@ export const machineFaults: readonly Step[] = [
     run: () => cluster.turnOff(name),
   })),
   {
-    ...atNode("site-power", 3, ({ node: { site } }, { cluster }) => ({
-      text: `site ${site} loses power`,
-      failure: { kind: "site", site },
-      run: () => cluster.loseSite(site),
-    })),
+    ...atNode("site-power", 3, ({ node }, { cluster, plan }) => {
+      const sites = plan.sites
+        .filter(({ nodes }) => !nodes.includes(plan.spared ?? ""))
+        .map(({ name }) => name)
+      const site = sites.includes(node.site) ? node.site : (sites[0] ?? "")
+      return {
+        text: `site ${site} loses power`,
+        failure: { kind: "site", site },
+        run: () => cluster.loseSite(site),
+      }
+    }),
     fits: hasSites,
   },
   {

@@ -11,7 +11,7 @@ import type { Action, Step } from "../step.ts"
 function pickNode({ plan, clients, cluster }: Scene, random: Random): Agent | undefined {
   const owner = clients.owner(pick(random, plan.services).name)
   const wantsOwner = draw(random) < 2 / 3
-  const on = cluster.agents.filter(({ machine }) => machine.isOn)
+  const on = cluster.agents.filter(({ name, machine }) => machine.isOn && name !== plan.spared)
   if (on.length === 0) return undefined
   const any = pick(random, on)
   return on.find(({ name }) => wantsOwner && name === owner) ?? any
