@@ -62,6 +62,7 @@ describe("[O9] at the standby site", () => {
     rmSync(broken("s1"))
     await given("ticket move main north", "n2")
     await runsOn("n1")
+    expect(await given("ticket move main north")).toContain("site north already holds the ticket")
     await given("service cleanup job", "n2")
     await jobOn("s2").toMatchObject({ failures: [] })
   })
@@ -74,6 +75,14 @@ describe("[O9] at the standby site", () => {
     expect(await given(`config apply ${file} --yes`)).toContain("version 2 is active")
     expect((await statusOn("s2")).configuration.version).toBe(2)
     await runsOn("n1")
+  })
+
+  it("a link is added to the other site", async () => {
+    const words = lab.cluster
+      .agentsOf("north")
+      .map(({ name, node }) => `${name}=127.0.9.${node.id}:${node.link.split(":")[1]}`)
+    await given(`link add ${words.join(" ")}`)
+    expect((await statusOn("n1")).peers.find(({ name }) => name === "n2")?.links).toHaveLength(2)
   })
 
   it("a command for a holder that is cut off fails, and does nothing", async () => {

@@ -109,6 +109,7 @@ export function consequencesOf(
     return [`${obstacle}, so ${command.service} moves there once that is resolved`]
   }
   if (command.kind === "ticket-move") {
+    if (command.to === node.self.site) return [`site ${command.to} already holds the ticket`]
     const { stranded } = servicesAtSite(node, command.ticket, command.to)
     const names = stranded.join(", ")
     const waiting = names === "" ? [] : [`${names} will wait there, because no node that may run it is up`]
