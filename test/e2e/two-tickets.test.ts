@@ -147,7 +147,7 @@ describe("two tickets", () => {
     }
     const move = () => command(from, "ticket", "move", "of-south", to)
     const maintain = async (setting: "on" | "off") => {
-      await command(to, "maintenance", setting)
+      await command(to, "maintenance", setting, "--this-site")
       for (const agent of lab.cluster.agentsOf(to))
         await lab.statusWhen(agent, `maintenance is ${setting}`, ({ services }) =>
           services.some(({ name, maintenance }) => name === second && maintenance === (setting === "on")),

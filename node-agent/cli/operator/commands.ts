@@ -30,7 +30,7 @@ import { removeService } from "./services.ts"
 import { movingAlong } from "./target-site.ts"
 
 const lastingOrders = `A stop, mode, move, standby or maintenance holds until you change it, also after a restart of all agents and at other sites.
-    The command works on any node. It returns when all nodes have stored it, or names those that have not.`
+The command works on any node. It returns when all nodes have stored it, or names those that have not.`
 
 type OnService = Exclude<
   Extract<OperatorCommand, { service: ServiceName }>,
