@@ -83,6 +83,9 @@ export const catalogue = catalogueOf({
     advice:
       "Unless this was a planned switchover, find out what happened to the old site before you fail back.",
   }),
+  "ticket-move-cancelled": happens("warning", "ticket", "was not moved", {
+    advice: "The ticket stays at its site. Resolve the cause, then repeat the move.",
+  }),
 
   // Services.
   "dual-active": opens("critical", "service", "was active on two nodes (split brain)", {

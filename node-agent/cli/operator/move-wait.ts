@@ -75,7 +75,8 @@ export async function watchTicketMove(
 ): Promise<(() => Promise<string>) | undefined> {
   if (command.kind !== "ticket-move") return undefined
   const { ticket, to } = command
-  const moving = (await fetchStatus(runtimeDirectory)).status.services
+  const before = (await fetchStatus(runtimeDirectory)).status
+  const moving = before.services
     .filter((each) => each.ticket === ticket && (each.state === "running" || each.active_site !== undefined))
     .map(({ name }) => name)
   if (moving.length === 0) return undefined
@@ -83,6 +84,13 @@ export async function watchTicketMove(
     const from = performance.now()
     for (;;) {
       const answer = await fetchStatus(runtimeDirectory, "often")
+      const cancelled = answer.status.events.find(
+        ({ id, kind, subject }) =>
+          kind === "ticket-move-cancelled" &&
+          subject === ticket &&
+          !before.events.some((each) => each.id === id),
+      )
+      if (cancelled !== undefined) throw new FailedMove(`the move was cancelled: ${cancelled.detail}`)
       const arrived = judge(answer).services.filter(({ runs, site }) =>
         runs === "here" ? answer.status.node.site === to : runs === "elsewhere" && site === to,
       )

@@ -8,6 +8,7 @@ import { configChange } from "../../../protocol/configuration/change/change.ts"
 import { changeLines } from "../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { departedDetail } from "../../core/recovery/install.ts"
+import { leadersOf } from "../../core/service/coordinator/sequence.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { pollUntil } from "../../host/kernel/waiting/poll.ts"
 import { clusterFactsIn } from "../../preview/cluster-model.ts"
@@ -17,7 +18,7 @@ import { exitStatus, failure, print, usageFailure } from "../../processes/output
 import { kinds } from "../../resources/kinds.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { guardRemoval } from "../../resources/systemd/guards.ts"
-import { agentOption, commandAgent, Refusal, withAgent } from "../agent-client.ts"
+import { agentOption, askCore, commandAgent, Refusal, withAgent } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { noteConfiguration } from "../config/apply.ts"
@@ -110,7 +111,7 @@ async function removeAtItsSite(file: File, node: NodeConfig, asked: RemoveOption
   )
   if (blocks && !isRunning && !asked.isOff) await confirmOff(node)
   await makeInTurn(before, runtimeDirectory)
-  const hasLeft = isRunning && (await retire(node, runtimeDirectory))
+  const hasLeft = isRunning && (await retire(active, node, runtimeDirectory))
   const isOff = !isRunning && (asked.isOff || blocks)
   await makeInTurn(after, runtimeDirectory, fencer(node, runtimeDirectory, { hasLeft, isOff }))
   noteChange()
@@ -169,7 +170,7 @@ function servicesOn({ services }: NodeStatus, node: NodeConfig): readonly string
 }
 
 /** Moves the node's services and stops its agent. Returns whether the node was seen to shut down cleanly. */
-async function retire(node: NodeConfig, runtimeDirectory: string): Promise<boolean> {
+async function retire(config: ClusterConfig, node: NodeConfig, runtimeDirectory: string): Promise<boolean> {
   const start = await awaitQuorum(runtimeDirectory, quorumTimeout)
   const moving = servicesOn(start, node)
   await commandAgent(runtimeDirectory, { kind: "node-standby", node: node.id })
@@ -179,21 +180,16 @@ async function retire(node: NodeConfig, runtimeDirectory: string): Promise<boole
     status.services.filter(
       ({ name, owner, state }) => owner === node.name || (moving.includes(name) && state !== "running"),
     )
-  let progressAt = performance.now()
-  const moved = await awaitStatus(
-    `the services to leave ${node.name}`,
-    runtimeDirectory,
-    moveTimeout,
-    (status) => {
-      if (waiting(status).some(({ state, down }) => !down && state !== "failed"))
-        progressAt = performance.now()
-      return waiting(status).length === 0 || performance.now() - progressAt > quorumTimeout
-    },
-  )
+  const moved = await awaitRunning(`the services to leave ${node.name}`, runtimeDirectory, waiting)
   const [stuck] = waiting(moved)
   if (stuck !== undefined) {
     await commandAgent(runtimeDirectory, { kind: "node-online", node: node.id })
-    const outage = stuck.state === "running" ? "" : " and is not running now"
+    const left = waiting(moved)
+      .filter(({ owner }) => owner !== node.name)
+      .map(({ name }) => name)
+    const { services } = await bringBack(config, node, left, runtimeDirectory)
+    const isUp = services.some(({ name, state }) => name === stuck.name && state === "running")
+    const outage = isUp ? "" : " and is not running now"
     throw failure(
       `${stuck.name} did not move${outage} (${stuck.reason ?? stuck.state}), so ${node.name} stays in the cluster and is online again: see quorumbeat explain ${stuck.name}`,
     )
@@ -223,6 +219,46 @@ async function retire(node: NodeConfig, runtimeDirectory: string): Promise<boole
       detail === departedDetail &&
       !moved.events.some((each) => each.id === id),
   )
+}
+
+/** Services that found no other node can return only with those that they follow by `only_with`. */
+async function bringBack(
+  config: ClusterConfig,
+  node: NodeConfig,
+  stranded: readonly string[],
+  runtimeDirectory: string,
+): Promise<NodeStatus> {
+  for (const service of new Set(stranded.flatMap((name) => leadersOf(config, name)))) {
+    const { services } = await freshStatus(runtimeDirectory)
+    const { owner, preferred } = services.find(({ name }) => name === service) ?? {}
+    if (owner === undefined || owner === node.name || preferred === node.name) continue
+    const command = { kind: "service-move", service, to: node.id, once: true } as const
+    // The node may first have to start a clone, or to catch up as a replica.
+    const move = () => askCore(runtimeDirectory, command)
+    const { kind, message } = await pollUntil(
+      move,
+      (result) => result.kind !== "refused",
+      quorumTimeout,
+      1_000,
+    )
+    print(kind === "refused" ? message : `moving ${service} back to ${node.name}`)
+  }
+  return awaitRunning(`the services to return to ${node.name}`, runtimeDirectory, ({ services }) =>
+    services.filter(({ name, state }) => stranded.includes(name) && state !== "running"),
+  )
+}
+
+/** Returns when no service is waiting, or when those that are have stayed down for a while. */
+function awaitRunning(
+  what: string,
+  runtimeDirectory: string,
+  waiting: (status: NodeStatus) => NodeStatus["services"],
+): Promise<NodeStatus> {
+  let progressAt = performance.now()
+  return awaitStatus(what, runtimeDirectory, moveTimeout, (status) => {
+    if (waiting(status).some(({ state, down }) => !down && state !== "failed")) progressAt = performance.now()
+    return waiting(status).length === 0 || performance.now() - progressAt > quorumTimeout
+  })
 }
 
 /** `fence` is called if the node to remove may still run a service. It rejects, or the step is repeated. */

@@ -42,10 +42,13 @@ export interface StandbyEntries {
 }
 
 /** `stopped`: on purpose. `maintenance`: not running, and left to the operator. `down`: it should run. */
-export type HeldState = Exclude<HeldReport, "unmanaged">
+export type HeldState = Exclude<HeldReport, "unmanaged" | "unstopped">
 
-/** `unmanaged`: running in maintenance. Also listed as `running` for 0.3.0, so the first match counts. */
-export const heldReports = ["unmanaged", "running", "stopped", "maintenance", "down"] as const
+/**
+ * `unmanaged`: running in maintenance. Also listed as `running` for 0.3.0, so the first match counts.
+ * `unstopped`: the site no longer holds the ticket, and a member has not finished the stop. Since 0.4.0.
+ */
+export const heldReports = ["unmanaged", "running", "stopped", "maintenance", "down", "unstopped"] as const
 export type HeldReport = (typeof heldReports)[number]
 
 /** What a holder tells the standby sites about its services, which are positions in the configuration. */

@@ -1,6 +1,14 @@
-/** A ticket that is moving is renewed while its services stop, unless one of them cannot (SPEC M11.8). */
-import { stopTimeOf } from "../../../protocol/configuration/stop-times.ts"
-import { elapsed, type Instant, type Millis, millis, type Ticket } from "../../../protocol/units.ts"
+/** A ticket that is moving is renewed while any of its services can still stop (SPEC M11.8). */
+import { dependentsOf, stopTimeOf } from "../../../protocol/configuration/stop-times.ts"
+import {
+  elapsed,
+  type Instant,
+  type Millis,
+  millis,
+  type NodeId,
+  type ServiceName,
+  type Ticket,
+} from "../../../protocol/units.ts"
 import { failedStopsMax } from "../quorum/state.ts"
 import { moveOf } from "./in-sync-sites.ts"
 import type { TicketsState } from "./state.ts"
@@ -28,13 +36,21 @@ export function isStopping(node: TicketsState, ticket: Ticket, now: Instant): bo
   const { config, ordered, view } = node
   const { what, wait } = timedMove(node, ticket)
   if (view === undefined || elapsed(view.since.get(what) ?? now, now) >= wait) return false
-  const failedStops = ordered.services.flatMap(({ service, assignment }) => {
-    if (assignment === undefined || !view.members.includes(assignment.owner)) return []
-    if (!config.services.some((each) => each.name === service && each.ticket === ticket)) return []
-    const reported = view.phases.get(assignment.owner)?.get(service)
+  return ordered.services.some(({ service, assignment }) => {
+    if (assignment === undefined || !view.members.includes(assignment.owner)) return false
+    if (!config.services.some((each) => each.name === service && each.ticket === ticket)) return false
+    const { owner, incarnation } = assignment
     // An agent that has restarted finishes the stop, but the assignment may outlast it.
-    const hasRestarted = view.incarnations.get(assignment.owner) !== assignment.incarnation
-    return hasRestarted && reported?.phase === "stopped" ? [] : (reported?.failedStops ?? 0)
+    const hasRestarted = view.incarnations.get(owner) !== incarnation
+    if (hasRestarted && view.phases.get(owner)?.get(service)?.phase === "stopped") return false
+    return !cannotStop(node, owner, service)
   })
-  return failedStops.length > 0 && failedStops.every((count) => count < failedStopsMax)
+}
+
+/** Whether the service's stop keeps failing on the member, or waits for a dependent whose stop does. */
+export function cannotStop({ config, view }: TicketsState, member: NodeId, service: ServiceName): boolean {
+  return [service, ...dependentsOf(config.services, service)].some((name) => {
+    const { phase, failedStops = 0 } = view?.phases.get(member)?.get(name) ?? {}
+    return phase !== "stopped" && failedStops >= failedStopsMax
+  })
 }

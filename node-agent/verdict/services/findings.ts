@@ -8,8 +8,14 @@ export function findingProblems({
   name,
   findings = [],
   dual_active,
+  unstopped_at: site,
 }: NodeStatus["services"][number]): readonly Problem[] {
   const problems = findings.map((finding) => problemOf(name, finding))
+  if (site !== undefined)
+    problems.push({
+      text: `service ${name} has not stopped at site ${site}, and may still run there`,
+      fix: `At site ${site}: quorumbeat status`,
+    })
   if (dual_active !== true) return problems
   const text = `service ${name} is active on two nodes (split brain)`
   return [{ text, ...command("quorumbeat explain dual-active"), critical: true }, ...problems]

@@ -2,8 +2,10 @@
 
 import { spawn } from "node:child_process"
 import { once } from "node:events"
+import { writeFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
 import { type Lab, quickSites, twoByTwo, useLab } from "../lab.ts"
+import { flag, operatorOf } from "../rehearse/operator.ts"
 
 /** Runs the command, and kills it as soon as its output matches `last`. */
 async function remove(lab: Lab, at: string, node: string, last?: RegExp): Promise<string> {
@@ -61,5 +63,25 @@ describe("[LC2] two sites", () => {
     expect(await remove(lab, before.node, leaving)).toMatch(/shut down cleanly.*is no longer a node/s)
     await lab.settled(lab.others(lab.agent(leaving)))
     expect(lab.owner()).toMatchObject({ node: before.node, epoch: before.epoch })
+  })
+})
+
+describe("[LC2] a dependent that does not start on the next node", () => {
+  const lab = useLab({
+    name: "removing-aborted",
+    sites: [{ name: "a", nodes: ["a1", "a2", "a3"] }],
+    hasWitness: false,
+    services: (layout) => [flag("cache", layout, { only_with: ["ledger"], after: ["ledger"] })],
+  })
+  const { run, placed, placement, broken } = operatorOf(lab)
+
+  it("returns with the service that it needs", async () => {
+    const usual = ["cache a1 -", "ledger a1 -"]
+    if (!(await placement("a1")).includes("ledger a1 -")) await run("a1", "service move ledger a1 --once")
+    await placed("a1", usual)
+    writeFileSync(broken("a2"), "")
+    const output = await remove(lab, "a2", "a1")
+    expect(await placement("a2")).toEqual(usual)
+    expect(output).toMatch(/moving ledger back to a1.*cache did not move \(/s)
   })
 })

@@ -23,7 +23,8 @@ export function heldServices(node: ServiceState, now: Instant): HeldServices {
   const states = node.config.services.map((service): HeldReport | undefined => {
     const ticket = node.tickets.get(service.ticket)
     const record = node.ordered.services.find((each) => each.service === service.name)
-    if (ticket === undefined || record === undefined || !holdsTicket(node, ticket, now)) return undefined
+    if (ticket === undefined || record === undefined) return undefined
+    if (!holdsTicket(node, ticket, now)) return isUnstopped(node, service.name) ? "unstopped" : undefined
     const owner = record.assignment?.owner
     const phase = owner === undefined ? undefined : node.view?.phases.get(owner)?.get(service.name)?.phase
     if (isInMaintenance(node.ordered, service.name)) return phase === "running" ? "unmanaged" : "maintenance"
@@ -43,6 +44,18 @@ export function heldServices(node: ServiceState, now: Instant): HeldServices {
   )
 }
 
+function isUnstopped({ view }: ServiceState, service: ServiceName): boolean {
+  return (view?.members ?? []).some((member) => {
+    const { phase, epoch, failedStops = 0 } = view?.phases.get(member)?.get(service) ?? {}
+    return phase !== "stopped" && (epoch !== undefined || failedStops > 0)
+  })
+}
+
+/** Another site that is heard, and that has lost the ticket without having stopped the service. */
+export function unstoppedAt({ sites }: ServiceState, service: ServiceName): SiteId | undefined {
+  return [...sites.values()].find(({ silent, held }) => !silent && held?.get(service) === "unstopped")?.site
+}
+
 /** Positions in another configuration may mean other services. */
 export function heldIn(
   node: ServiceState,
@@ -60,5 +73,5 @@ export function heldIn(
 export function atHolder({ sites }: ServiceState, service: ServiceName, site: SiteId): AtHolder | undefined {
   const state = sites.get(site)?.held?.get(service)
   if (state === "unmanaged") return { site, state: "running", unmanaged: true }
-  return state && { site, state }
+  return state === undefined || state === "unstopped" ? undefined : { site, state }
 }

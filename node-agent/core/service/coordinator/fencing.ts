@@ -12,6 +12,7 @@ import { outlasted } from "../../../../protocol/handover.ts"
 import { after, type Instant, type Millis, millis, type NodeId, ringKey } from "../../../../protocol/units.ts"
 import { announcesFencing } from "../../../../protocol/version.ts"
 import { beginAct } from "../../quorum/view.ts"
+import type { Message } from "../../replicated/messages.ts"
 import { order, ringVersion } from "../../ring/token.ts"
 import type { Vouched } from "../../step/events.ts"
 import { report } from "../../step/notices.ts"
@@ -164,9 +165,17 @@ export function onFenceConfirmed(step: ServiceStep, operation: number): void {
   // A newer membership calls the device again if it still needs the confirmation, and gets a quick answer.
   // The same applies after a member was fenced (SPEC S24).
   if (attempt.ring !== ringOf(node) || node.view?.members.includes(attempt.node) === true) return
+  orderOwnCommand(step, { kind: "fence-confirm", node: attempt.node, ...attempt.vouched })
+}
+
+/** Orders a command that the coordinator gives in place of an operator. */
+export function orderOwnCommand(
+  step: ServiceStep,
+  command: (Message & { readonly kind: "command" })["command"],
+): void {
+  const { node } = step
   const number = node.operator.nextNumber
   node.operator = { ...node.operator, nextNumber: number + 1 }
-  const command = { kind: "fence-confirm", node: attempt.node, ...attempt.vouched } as const
   order(step, { kind: "command", number, incarnation: node.incarnation, command })
 }
 

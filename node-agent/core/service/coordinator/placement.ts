@@ -18,6 +18,7 @@ import { fencedAfter } from "../../step/service-terms.ts"
 import { nameOf } from "../../step/step.ts"
 import { isDataLost, siteOf } from "../../ticket/in-sync-sites.ts"
 import { oldTermsOf } from "../../ticket/open-terms.ts"
+import type { TicketState } from "../../ticket/state.ts"
 import { holdsTicket, isForeignTicket, needsTicket } from "../../ticket/votes.ts"
 import { unheardSites } from "../../ticket/words.ts"
 import { hasChecks } from "../checks/results.ts"
@@ -62,15 +63,43 @@ export interface Placed {
   readonly placement: Placement
 }
 
-/** One service at a time, because each placement restricts those with anti-affinity to it (SPEC S18). */
+/**
+ * One service at a time, because each placement restricts those with anti-affinity to it (SPEC S18). Running
+ * services come last, so that none stops for a node that another one is about to get.
+ */
 export function placementsIn(node: ServiceState, round: Round): readonly Placed[] {
   const planned = new Map(round.planned)
   const current = { ...round, planned }
-  return node.config.services.map((service) => {
-    const placement = placementIn(node, service, current)
-    if (placement.kind === "assign" || placement.kind === "wait") planned.set(service.name, placement.node)
-    return { service, placement }
-  })
+  return node.config.services
+    .map((service, position) => ({ service, position, turn: turnOf(node, service) }))
+    .sort((a, b) => a.turn - b.turn)
+    .map(({ service, position }) => {
+      const placement = placementIn(node, service, current)
+      const target = destinationOf(node, { service, placement }, current)
+      if (target !== undefined) planned.set(service.name, target)
+      return { position, placed: { service, placement } }
+    })
+    .sort((a, b) => a.position - b.position)
+    .map(({ placed }) => placed)
+}
+
+/** Services without an owner come first, then those that are stopping. */
+function turnOf({ ordered, view }: ServiceState, { name }: ServiceConfig): number {
+  const record = ordered.services.find(({ service }) => service === name)
+  const assignment = record && view && currentAssignment(record, view)
+  return assignment === undefined ? 0 : assignment.revoked ? 1 : 2
+}
+
+const leavingOwner: readonly Reason["code"][] = ["stopping", "stops-after", "preparing-switchover"]
+
+/** The node that the service is about to get, now or after its stop. */
+function destinationOf(node: ServiceState, { service, placement }: Placed, round: Round): NodeId | undefined {
+  if (placement.kind === "assign" || placement.kind === "wait") return placement.node
+  const isLeaving = placement.kind === "hold" && leavingOwner.some((code) => code === placement.reason?.code)
+  if (placement.kind !== "revoke" && !isLeaving) return undefined
+  const situation = situationOf(node, service, round)
+  if ("code" in situation || reasonNotToStart(node, service, situation.record) !== undefined) return undefined
+  return targetOf(node, situation)
 }
 
 export function placementIn(node: ServiceState, service: ServiceConfig, round: Round): Placement {
@@ -284,10 +313,14 @@ function remoteSuspects(node: ServiceState, { service, record, ticket }: Situati
 }
 
 /** Whether no previous owner can still act. A site that gets the ticket then needs no fencing (SPEC W13). */
-export function isSettled(node: ServiceState, service: ServiceConfig, now: Instant): boolean {
+export function isSettled(
+  node: ServiceState,
+  service: ServiceConfig,
+  ticket: TicketState,
+  now: Instant,
+): boolean {
   const candidacy = candidacyOf(node, service.name, now)
-  const ticket = node.tickets.get(service.ticket)
-  if (candidacy === undefined || ticket === undefined || candidacy.record.assignment) return false
+  if (candidacy === undefined || currentAssignment(candidacy.record, candidacy.view)) return false
   const situation = { ...candidacy, ticket }
   const assignedHere = candidacy.record.provenAt === ticket.epoch && ticket.epoch > 0
   return (

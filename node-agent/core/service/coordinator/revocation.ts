@@ -8,6 +8,7 @@ import { isInMaintenance } from "../../replicated/apply.ts"
 import { isInability } from "../../replicated/cause.ts"
 import type { Assignment } from "../../replicated/state.ts"
 import { moveOf } from "../../ticket/in-sync-sites.ts"
+import { cannotStop } from "../../ticket/moving.ts"
 import type { TicketState } from "../../ticket/state.ts"
 import { needsTicket } from "../../ticket/votes.ts"
 import { mustLeaveForChecks } from "../checks/settling.ts"
@@ -66,6 +67,7 @@ export function stopsAfter(
     const { assignment } = other
     // A service that cannot be stopped does not block other stops.
     if (view.phases.get(assignment.owner)?.get(service.name)?.phase === "failed") return false
+    if (cannotStop(node, assignment.owner, service.name)) return false
     if (assignment.revoked) return true
     const why = ownReason(node, other, assignment)
     return why !== undefined && shared.includes(why)
@@ -142,7 +144,9 @@ function reasonEnded(
   if (needsTicket(node, ticket.ticket) && ticketStatusOf(epoch) !== ticket.epoch) return "mandate-changed"
   if (outrankingSite(node, service.name, ticketStatusOf(epoch)) !== undefined) return "active-at-another-site"
   if (isOvertaken(node, service, owner)) return "owner-lacks-writes"
-  if (moveOf(node, ticket.ticket) !== undefined) return "ticket-moves"
+  // Maintenance cancels the move, but only while the site still holds the ticket (SPEC M11.9).
+  const isKept = ticket.gainedAt !== undefined && isInMaintenance(node.ordered, service.name)
+  if (moveOf(node, ticket.ticket) !== undefined && !isKept) return "ticket-moves"
   return view.departing.includes(owner) ? "owner-departs" : undefined
 }
 

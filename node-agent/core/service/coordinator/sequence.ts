@@ -2,7 +2,7 @@
  * The order in which services of a site start (SPEC S28). `revocation.ts` has the order of their stops.
  */
 
-import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { Instant, ServiceName } from "../../../../protocol/units.ts"
 import type { View } from "../../quorum/state.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
@@ -45,6 +45,16 @@ export function isAwaited(node: ServiceState, name: ServiceName, now: Instant): 
 /** Services that must be running before this one starts, and that stop after it. */
 export function prerequisitesOf({ after = [], onlyWith = [] }: ServiceConfig): readonly ServiceName[] {
   return onlyWith.length === 0 ? after : [...after, ...onlyWith]
+}
+
+/** The services that this one follows by `only_with`, directly or not, and that follow no other. */
+export function leadersOf(config: ClusterConfig, follower: string): readonly ServiceName[] {
+  const { onlyWith = [] } = config.services.find(({ name }) => name === follower) ?? {}
+  return config.services.flatMap(({ name }) => {
+    if (!onlyWith.includes(name)) return []
+    const further = leadersOf(config, name)
+    return further.length > 0 ? further : [name]
+  })
 }
 
 function isRunning({ service, assignment }: ServiceRecord, { phases }: View): boolean {

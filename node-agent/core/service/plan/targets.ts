@@ -4,14 +4,16 @@
  * legitimate, so the answer only names the obstacle.
  */
 
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { dependentsOf } from "../../../../protocol/configuration/stop-times.ts"
 import { siteLayout, standingIn } from "../../../../protocol/configuration/votes.ts"
 import type { Instant, NodeId, ServiceName, SiteId, Ticket } from "../../../../protocol/units.ts"
-import { isInMaintenance } from "../../replicated/apply.ts"
+import { failuresOn, isInMaintenance } from "../../replicated/apply.ts"
 import type { OperatorCommand } from "../../step/events.ts"
+import type { NotReadyCause } from "../../step/standby.ts"
 import { nameOf } from "../../step/step.ts"
-import { abilityAt, isWithoutTicket, siteOf } from "../../ticket/in-sync-sites.ts"
-import { takeoverAt } from "../../ticket/reports/standby-reports.ts"
+import { abilityAt, isWithoutTicket, orderedMove, siteOf } from "../../ticket/in-sync-sites.ts"
+import { takeoverAt, takeoversOfTicket } from "../../ticket/reports/standby-reports.ts"
 import {
   candidacyOf,
   obstacleOf,
@@ -22,10 +24,15 @@ import {
 import { excludedText, reasonClause } from "../coordinator/reasons.ts"
 import type { ServiceState } from "../state.ts"
 import { hypothesisOf } from "./hypothesis.ts"
-import { strandedBy } from "./plan.ts"
+import { planOf, strandedBy } from "./plan.ts"
 
 /** Why the site could not run the services of the ticket, as far as its heartbeats say. */
-export function obstacleAtSite(node: ServiceState, ticket: Ticket, to: SiteId): string | undefined {
+export function obstacleAtSite(
+  node: ServiceState,
+  ticket: Ticket,
+  to: SiteId,
+  now: Instant,
+): string | undefined {
   const { config, self, sites } = node
   if (to === self.site) return undefined
   const site = sites.get(to)
@@ -36,34 +43,54 @@ export function obstacleAtSite(node: ServiceState, ticket: Ticket, to: SiteId): 
       each.ticket === ticket && each.otherSites !== undefined && abilityAt(node, each, to)?.able.length === 0,
   )
   if (unable !== undefined) return `no node of site ${to} is able to run ${unable.name}`
-  const lost = lostByMove(node, ticket, to)
-  if (lost !== undefined) return lost
   const { stranded, others } = servicesAtSite(node, ticket, to)
-  if (stranded.length === 0 || others.length > 0) return undefined
+  if (stranded.length === 0 || others.length > 0) return lostByMove(node, ticket, to, now)
   return `no node of site ${to} that may run ${stranded.join(", ")} is up`
 }
 
+export function maintenanceObstacle({ config, ordered }: ServiceState, ticket: Ticket): string | undefined {
+  const service = config.services.find(
+    (each) => each.ticket === ticket && isInMaintenance(ordered, each.name),
+  )
+  return service && `${service.name} is in maintenance and cannot be moved`
+}
+
+/** These keep a ticket from moving only if the other site would start none of its services. */
+const absences: readonly NotReadyCause[] = ["standby", "maintenance", "no-node"]
+
 /**
- * A running service that the other site is unable to run. One that is down here has nothing to lose, so a
- * precheck that is wrong does not keep it down.
+ * A service of this site that the other site is unable to run. One that is down here has nothing to lose, so
+ * a precheck that is wrong does not keep it down.
  */
-function lostByMove(node: ServiceState, ticket: Ticket, to: SiteId): string | undefined {
-  const all = notTakenOver(node, ticket, to)
+export function lostByMove(node: ServiceState, ticket: Ticket, to: SiteId, now: Instant): string | undefined {
+  const all = notTakenOver(node, ticket, to, now)
   // If no other service is the cause, the missing prerequisite is a clone or has another ticket.
   const fatal = all.every(({ cause }) => cause === "prerequisite") ? "prerequisite" : "unable"
-  const lost = all.find(({ cause }) => cause === fatal)
+  const startsNone = takeoversOfTicket(node, ticket, to).every(({ readiness }) => readiness === "not-ready")
+  const lost = all.find(({ cause }) => cause === fatal || (startsNone && absences.includes(cause)))
   return lost && `no node of site ${to} is able to run ${lost.name}: ${lost.reason}`
 }
 
-/** The ticket's running services that the other site reports it would not start. */
-function notTakenOver(node: ServiceState, ticket: Ticket, to: SiteId) {
+/** The ticket's services that would run here, and that the other site reports it would not start. */
+function notTakenOver(node: ServiceState, ticket: Ticket, to: SiteId, now: Instant) {
   return node.config.services.flatMap((service) => {
-    const { assignment } = node.ordered.services.find((each) => each.service === service.name) ?? {}
-    const phase = assignment && node.view?.phases.get(assignment.owner)?.get(service.name)?.phase
-    if (service.ticket !== ticket || phase !== "running") return []
-    const takeover = takeoverAt(node, service, to)
-    return takeover.readiness === "not-ready" ? [{ name: service.name, ...takeover }] : []
+    const takeover = service.ticket === ticket ? takeoverAt(node, service, to) : undefined
+    if (takeover?.readiness !== "not-ready" || !runsWithoutMove(node, service, now)) return []
+    return [{ name: service.name, ...takeover }]
   })
+}
+
+/** Whether the service is running, or a move is all that keeps it from a node on which it has not failed. */
+function runsWithoutMove(node: ServiceState, { name, ticket }: ServiceConfig, now: Instant): boolean {
+  const { view, record } = candidacyOf(node, name, now) ?? {}
+  if (view === undefined || record === undefined) return false
+  const { assignment } = record
+  if (assignment && view.phases.get(assignment.owner)?.get(name)?.phase === "running") return true
+  const hasRun = record.provenAt === node.tickets.get(ticket)?.epoch
+  if (orderedMove(node, ticket) === undefined || !hasRun) return false
+  const command = { kind: "ticket-move", ticket, to: node.self.site } as const
+  const outcome = planOf(hypothesisOf(node, view, now), [{ kind: "command", command }]).outcomes.get(name)
+  return outcome?.kind === "starts" && failuresOn(record, outcome.node) === 0
 }
 
 /** The ticket's services that may run at another site. Those that are stranded have no node up there. */
@@ -113,11 +140,12 @@ export function consequencesOf(
     const { stranded } = servicesAtSite(node, command.ticket, command.to)
     const names = stranded.join(", ")
     const waiting = names === "" ? [] : [`${names} will wait there, because no node that may run it is up`]
-    const idle = notTakenOver(node, command.ticket, command.to)
+    const idle = notTakenOver(node, command.ticket, command.to, now)
       .filter(({ name, cause }) => !stranded.includes(name) && cause !== "no-fencing")
       .map(({ name, reason }) => `${name} will not start there: ${reason}`)
     return [...waiting, ...idle]
   }
+  if (command.kind === "maintenance-on") return movesCancelledBy(node, command.service)
   if (command.kind === "node-standby") return outagesAfter(node, command, now)
   if (command.kind === "service-start") {
     const candidacy = candidacyOf(node, command.service, now)
@@ -136,6 +164,16 @@ export function consequencesOf(
       : [`no node of this site is able to run ${command.service} now: ${obstacles}`]
   }
   return []
+}
+
+/** `service` is undefined for the maintenance of the whole site. */
+function movesCancelledBy(node: ServiceState, service: ServiceName | undefined): readonly string[] {
+  const tickets = node.config.services.flatMap(({ name, ticket }) =>
+    (service ?? name) === name ? ticket : [],
+  )
+  return [...new Set(tickets)]
+    .filter((each) => orderedMove(node, each) !== undefined && node.tickets.get(each)?.gainedAt !== undefined)
+    .map((each) => `this cancels the move of ticket ${each}, but no stop that has begun`)
 }
 
 /** The dependents that stop before the service stops, or moves to that node (SPEC S38.2). */
