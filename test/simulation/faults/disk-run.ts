@@ -86,6 +86,9 @@ function resolveLoss(world: World): void {
   const dataOn = (id: number) => replicas.instance(world.host(id).id, ledger).data
   const [primary] = world.active(ledger)
   if (primary === undefined) {
+    // A node that has lost its state trusts no witness, and its status asks for this (SPEC W6.9).
+    for (const { id, node } of hosts.values())
+      if (node?.durable.state.pinLost === true) world.command(id, { kind: "witness-accept" })
     // After a restart of all nodes, the memo may bring an old `service stop` back (SPEC I5).
     for (const id of hosts.keys()) world.command(id, { kind: "service-start", service: ledger })
     if (books.newest(ledger)?.nodes.some((id) => contains(dataOn(id), books.last(ledger)))) return
