@@ -5,6 +5,7 @@ import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
+import { replicated } from "../replicas/chaos.ts"
 import { cause, probeUplinks } from "../services/forecast-trials.ts"
 import { World } from "../world/world.ts"
 
@@ -19,6 +20,13 @@ function started(layout: Parameters<typeof calmConfigOf>[0]): World {
   return world
 }
 
+/** The simulator makes no trial writes, so their failure is reported here. */
+function breakDisk(world: World, failing: number): void {
+  world.host(failing).diskFull = true
+  world.event(nodeId(failing), { kind: "persist-failed", write: 1, reason: "read-only file system" })
+  world.run(5_000)
+}
+
 test.each([
   ["1x2", 1, "n1", "survived"],
   ["1x2", 2, "n1", "not-survived"],
@@ -31,9 +39,7 @@ test.each([
   ["3x1", 3, "north", "not-survived"],
 ] as const)("[D8] %s, n%i cannot write: the loss of %s is %s", (layout, failing, lost, outcome) => {
   const world = started(layout)
-  world.host(failing).diskFull = true
-  world.event(nodeId(failing), { kind: "persist-failed", write: 1, reason: "read-only file system" })
-  world.run(5_000)
+  breakDisk(world, failing)
   const said = (world.core(1).view?.members ?? []).flatMap(
     (id) => statusOn(world, id).forecast?.find(({ name }) => name === lost) ?? [],
   )
@@ -53,4 +59,26 @@ test("[D8] all members know of a full disk until it has space again, and the fai
       expect(forecast?.[0]?.services[0]?.outcome).toBe("survived")
     }
   }
+})
+
+test("[D8] no replica is promoted until the node that cannot write is shut down", () => {
+  const world = new World(replicated(calmConfigOf("1x4")), { seed: 1 })
+  world.start()
+  world.run(15_000)
+  breakDisk(world, 4)
+  expect(statusOn(world, 1).forecast?.[0]?.services[0]?.outcome).toBe("not-survived")
+  world.powerOff(1)
+  world.run(20_000)
+  expect(world.active("ledger")).toEqual([])
+  world.powerOff(4)
+  expect(world.runUntil(() => world.active("ledger").length === 1, 30_000)).toBe(true)
+})
+
+test("[D8] an older member gets a health entry that it can read", () => {
+  const world = new World(calmConfigOf("1x2"), { seed: 1 })
+  world.host(1).versions = { min: 2, max: 4 }
+  world.start()
+  world.run(5_000)
+  breakDisk(world, 2)
+  expect(world.core(1).peers.get(nodeId(2))?.health).toMatchObject({ disk: undefined })
 })
