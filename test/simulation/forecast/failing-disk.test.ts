@@ -64,11 +64,11 @@ test("[D8] all members know of a full disk until it has space again, and the fai
 test("[D8] no replica is promoted until the node that cannot write is shut down", () => {
   const world = new World(replicated(calmConfigOf("1x4")), { seed: 1 })
   world.start()
-  world.run(15_000)
+  world.run(8_000)
   breakDisk(world, 4)
   expect(statusOn(world, 1).forecast?.[0]?.services[0]?.outcome).toBe("not-survived")
   world.powerOff(1)
-  world.run(20_000)
+  world.run(6_000)
   expect(world.active("ledger")).toEqual([])
   world.powerOff(4)
   expect(world.runUntil(() => world.active("ledger").length === 1, 30_000)).toBe(true)
