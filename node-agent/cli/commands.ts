@@ -34,6 +34,7 @@ const groups: Readonly<Record<string, Loaders>> = {
     key: async () => (await import("./operator/keys.ts")).key,
     ticket: async () => (await import("./operator/commands.ts")).ticket,
     fence: async () => (await import("./operator/commands.ts")).fence,
+    quorum: async () => (await import("./operator/quorum.ts")).quorum,
   },
   "Test and investigate": {
     rehearse: async () => (await import("./rehearse/rehearse.ts")).rehearse,

@@ -6,6 +6,7 @@
 import type { Instant } from "../../protocol/units.ts"
 import { configurationDue } from "./configuration/index.ts"
 import { coordinate, nextCoordination } from "./coordinator.ts"
+import { nextForceWork, tickForce } from "./force/notices.ts"
 import { nextPingWork, tickPings } from "./link/pings.ts"
 import { nextQuestionWork, tickQuestions } from "./link/questions.ts"
 import { nextRotationWork, tickRotation } from "./link/rotation.ts"
@@ -71,6 +72,7 @@ const table: readonly Row[] = [
   quorumDue.sealing,
   serviceDue.fenceCalls,
   { run: coordinate, next: nextCoordination },
+  { run: tickForce, next: nextForceWork },
   serviceDue.fenceRequests,
   { run: postAsMember, next: nextMemberPost },
   recoveryDue.recordComplete,

@@ -13,6 +13,7 @@ import type { StatusAnswer } from "../host/control/api/local-api.ts"
 import { unableAdvice, witnessAdvice } from "./advice/advice.ts"
 import { savedGateRemedy } from "./advice/saved-gate.ts"
 import { problemOf } from "./findings.ts"
+import { forcedFaults } from "./forced.ts"
 import { linkFaults } from "./links.ts"
 import { profileFaults } from "./profile.ts"
 import { checkProblems } from "./services/checks.ts"
@@ -27,6 +28,7 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
   const { status, host, unaccepted_key: keyFile, failed_stops = [] } = answer
   const { services, configuration, clock_problems = [], file_problems = [] } = status
   return [
+    ...forcedFaults(status),
     ...services.flatMap(findingProblems),
     ...(configuration.agreed ? [] : [problem("the nodes' configurations differ", sameFile)]),
     ...unacceptedFiles(status),

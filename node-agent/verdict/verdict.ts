@@ -13,6 +13,7 @@ import type { StatusAnswer } from "../host/control/api/local-api.ts"
 import { logAdvice, unableAdvice } from "./advice/advice.ts"
 import { faultsIn } from "./faults.ts"
 import { type ClusterFinding, problemOf } from "./findings.ts"
+import { withForceAdvice } from "./forced.ts"
 import { doubtBetweenSites, withLinkDoubts } from "./links.ts"
 import { nextFailureOf, unknownBecause } from "./next-failure.ts"
 import { adviceForFlaws } from "./services/copies.ts"
@@ -100,9 +101,9 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
     // The refusal is listed as a separate fault, with the right advice.
     const { reason } = status.witness
     const isRefused = ["refused:counter-not-rising", "node-runs-elsewhere", "restored"].includes(reason ?? "")
-    const fix = isRefused ? undefined : quorumAdvice(status.rights.voice)
+    const fix = isRefused ? undefined : withForceAdvice(status, quorumAdvice(status.rights.voice))
     const text = `this membership has no quorum, so nothing may run ${from.here}`
-    return noRights({ text, fix }, ...faultsIn(answer, from))
+    return noRights({ text, ...fixOf(fix) }, ...faultsIn(answer, from))
   }
   const found = {
     not_running: notRunning(status),
@@ -155,7 +156,7 @@ function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
           : `no site is known to hold ticket ${ticket}, so its services may not be running anywhere`,
       ...fixOf(
         status.sites.some(({ state }) => state === "silent")
-          ? adviceWhileSilent(status, ticket)
+          ? withForceAdvice(status, adviceWhileSilent(status, ticket))
           : adviceAmongReachable(
               status,
               status.services.find(
@@ -223,6 +224,8 @@ function adviceAmongReachable({ witness }: StatusAnswer["status"], doubted: Serv
 
 function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | undefined {
   const { name, state, reason_code, failures, unable = [], awaited_sites, needs_decision } = service
+  if (status.forced?.here === true && service.excluded?.some(({ code }) => code === "not-in-sync"))
+    return remedy`Bring the other nodes back, or give up the writes that only they have: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
   if (needs_decision === true)
     return remedy`Too many voters have lost their state to tell which node has all writes. ${decision(name)}`
   if (awaited_sites !== undefined) {

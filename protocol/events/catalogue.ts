@@ -69,6 +69,17 @@ export const catalogue = catalogueOf({
     advice: "Bring the site's other nodes back, or restore its connection to the witness.",
   }),
   "voice-gained": ends(["voice-lost"], "site", "has quorum again"),
+  "quorum-forced": opens("critical", "site", "runs services without a quorum, on an operator's command", {
+    advice: "Bring the missing voters back. Repair the network before you power a node on.",
+    manual: "emergency.md#bring-the-others-back",
+    despiteSilentSite: true,
+  }),
+  "quorum-force-ended": ends(["quorum-forced"], "site", "no longer has a forced quorum"),
+  "forced-overlap": happens("critical", "site", "had a forced quorum while other nodes ran (split brain)", {
+    advice: "Check the data of the services on both sides.",
+    manual: "emergency.md#when-services-run-twice",
+    despiteSilentSite: true,
+  }),
   "voice-granted": noted("lease", "was granted"),
   "voice-released": noted("lease", "was released"),
   // The subject is `TICKET/SITE`.

@@ -2,6 +2,8 @@
  * Breadth-first exploration of all runs with a bounded number of faults within a bounded number of quanta. Equivalent
  * states are explored once for each budget that no other covers.
  */
+
+import { epochLeap } from "../../node-agent/core/quorum/force/rules.ts"
 import { headerBytes, sealTagBytes } from "../../protocol/frames/datagram.ts"
 import { decodeFrame } from "../../protocol/frames/frames.ts"
 import { keyOf } from "./canonical.ts"
@@ -137,7 +139,13 @@ class Explorer {
     }
     this.#transitions += 1
     const { model, points } = quantum
-    violations.push(...fallenEpochs(found.model.activations, model.activations), ...votesBeyondEntry(model))
+    // The others cannot know the epochs of a force whose anchor is lost (SPEC FQ11).
+    const hasLapsed = model.machines.some(
+      ({ node, disk }) =>
+        node?.forced === undefined && disk.voiceEpoch >= epochLeap && disk.pastForce === undefined,
+    )
+    if (!hasLapsed) violations.push(...fallenEpochs(found.model.activations, model.activations))
+    violations.push(...votesBeyondEntry(model))
     const path = () => pathOf(found, model, disturbance, deviations, points)
     const [first] = violations
     if (first !== undefined) {

@@ -37,6 +37,9 @@ export interface Submission {
   /** The highest tags the node has seen. If one exceeds the stored tag, the witness was rolled back (W6). */
   readonly highest: readonly NamedTag[]
   readonly claims: readonly LeaseClaim[]
+  /** As in the summary. */
+  readonly forced?: NodeId | undefined
+  readonly members?: readonly NodeId[] | undefined
   /** Only from a Corosync node that adopts any version unchecked: the nodes that it reports (SPEC QD12). */
   readonly nodelist?: readonly NodeId[] | undefined
 }
@@ -54,6 +57,8 @@ export function submissionOf(summary: Summary): Submission {
     active,
     highest,
     claims,
+    forced: summary.forced,
+    members: summary.view?.members,
     nodelist: uncheckedNodelist(summary),
   }
 }
@@ -102,6 +107,7 @@ export function admit(state: ArbiterState, submissions: readonly Submission[]): 
   const reasons = submissions.map((submission) => {
     const reason = inadmissible(current, submission)
     if (isNoted(reason)) current = noteDocument(current, submission.id)
+    current = noteForce(current, submission, reason)
     const isOurs = submission.challenge === state.witness
     if (state.isHeld || (isOurs && submission.highest.some((seen) => isRolledBack(state, seen))))
       current = withoutInSyncSets(current)
@@ -111,6 +117,17 @@ export function admit(state: ArbiterState, submissions: readonly Submission[]): 
     claims.map((claim, index) => ({ position, index, id, claim, inadmissible: reasons[position] })),
   )
   return { state: current, claims, inadmissible: reasons }
+}
+
+/** A node that may be a copy can announce a force, but not its end (SPEC FQ6.3). */
+function noteForce(
+  state: ArbiterState,
+  { forced, members = [] }: Submission,
+  reason: RefusalReason | undefined,
+): ArbiterState {
+  if (forced !== undefined)
+    return isNoted(reason) || reason === "node-runs-elsewhere" ? { ...state, forced } : state
+  return isNoted(reason) && members.some((id) => id === state.forced) ? { ...state, forced } : state
 }
 
 /** A rolled-back witness may have lost in-sync sets that are newer than its stored ones (SPEC RS26). */

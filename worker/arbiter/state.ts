@@ -58,6 +58,8 @@ export interface ArbiterState {
   readonly lastDocuments: Readonly<Record<string, LastDocument>>
   /** The state comes from a backup and has not been confirmed, so every claim is refused (SPEC W23). */
   readonly isHeld?: boolean | undefined
+  /** The anchor of a forced quorum. Replies name it, and it decides no claim (SPEC FQ6.3). */
+  readonly forced?: NodeId | undefined
 }
 
 /** All configured leases, as a reply lists them. */

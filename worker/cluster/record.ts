@@ -50,6 +50,7 @@ export interface WitnessRecord {
   readonly deleted?: DeletedCluster | undefined
   readonly marks?: StoredList | undefined
   readonly orders?: StoredList | undefined
+readonly forced?: ArbiterState["forced"]
   readonly watch: Watch
   readonly meter: Meter
   /** As the cron trigger last brought it (A20). */
@@ -140,14 +141,14 @@ function decide(
   const arbitration = arbitrate(before, submissions)
   const current = summaries.filter((_, index) => isNoted(arbitration.inadmissible[index]))
   const noted = noteAll(configuration, record, current, now)
-  const { leases, lastDocuments } = arbitration.state
+  const { leases, lastDocuments, forced } = arbitration.state
   const { watch, events: silences } = checkSilence(noted.watch, configuration, now)
   const restore = advanceRestore(record.restore, arbitration, summaries, now)
   const mayWrite = sheddingOf(record, now) !== "reserve"
   const [marks, orders] = sealedLists.map((name) =>
     withList(record[name], summaries, arbitration, mayWrite ? now : undefined, name),
   )
-  const next = { ...record, leases, lastDocuments, copies, restore, marks, orders, watch, meter: noted.meter }
+  const next = { ...record, leases, lastDocuments, copies, restore, marks, orders, forced, watch, meter: noted.meter }
   const events = [
     ...leaseEvents(before, arbitration.state, now),
     ...current.flatMap((summary) => rollbackEvents(before, summary, now)),
@@ -226,9 +227,9 @@ export function expire(
 }
 
 export function arbiterState(configuration: WitnessConfiguration, record: WitnessRecord): ArbiterState {
-  const { witness, leases, lastDocuments, restore } = record
+  const { witness, leases, lastDocuments, restore, forced } = record
   const hold = restore?.hold && { isHeld: true }
-  return { witness, rules: arbiterRules(configuration), leases, lastDocuments, ...hold }
+  return { witness, rules: arbiterRules(configuration), leases, lastDocuments, forced, ...hold }
 }
 
 function claimIdOf({ node, incarnation, counter }: Summary): ClaimId {
@@ -290,6 +291,7 @@ function mustStore(
   if (arbitration.answers.flat().some(({ kind }) => kind !== "refused")) return true
   if (next.leases !== record.leases || next.restore !== record.restore) return true
   if (sealedLists.some((name) => next[name] !== record[name])) return true
+if (next.forced !== record.forced) return true
   if (current.length === 0) return false
   if (fingerprintOf(next.watch) !== fingerprintOf(record.watch)) return true
   return !isQuiet(next) && Math.abs(now - record.storedAt) >= storedEveryMs
@@ -327,6 +329,7 @@ function outcomeOf(
     quiet: millis(quietTime(watch, summary.site, now, Math.floor(configuration.dead_man_ms / 3))),
     quotaPercent: quotaPercent(record.meter),
     configuration: configurationInReply(configuration, summary),
+    ...(record.forced && { forced: record.forced }),
     ...(record.marks && { marks: record.marks.envelopes }),
     ...(record.orders && { orders: record.orders.envelopes }),
     ...(copies.length === 0 ? {} : { copies }),

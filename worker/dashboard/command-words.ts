@@ -20,6 +20,7 @@ const phrases: Readonly<Record<string, (subject: string, target: string) => stri
   "key-leave-out": (node) => `leave ${node} out of the key rotation`,
   "key-rotate": () => "rotate the ring key",
   "witness-accept": () => "trust the current witness",
+  "quorum-force": (off) => `force quorum without ${off}`,
   "witness-reclaim": () => "reclaim this node's key at the witness",
   "machine-adopt": () => "bind this node to this machine",
 }

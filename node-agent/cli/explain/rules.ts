@@ -54,6 +54,7 @@ const chapters: Readonly<Record<string, string>> = {
   VL: "the quorum lease",
   M: "tickets",
   W: "the witness",
+  FQ: "forced quorum",
   CP: "copies of a machine",
   QD: "the quorum device for Corosync",
   S: "services and fencing",

@@ -44,6 +44,12 @@ export function onConfigure(
         `not a valid configuration, or longer than ${bounds.documentCharacters} characters`,
       ),
     )
+  if (node.forced !== undefined)
+    return answer(
+      step,
+      request,
+      refused("no-quorum", "the configuration cannot change while quorum is forced"),
+    )
   const busy = node.configuration.request !== undefined || (node.view?.holds?.length ?? 0) > 0
   const refusal = busy
     ? refused("under-way", "another change is in progress: see quorumbeat status")

@@ -9,6 +9,7 @@ import { type LeaseAnswer, type LeaseClaim, quorumLease } from "../../../protoco
 import { enterGather } from "../ring/membership.ts"
 import { order } from "../ring/token.ts"
 import { log, markWrite, persist } from "../step/step.ts"
+import { isColdHalf, leapedEpoch, mayBeForcedElsewhere } from "./force/rules.ts"
 import { admitMemo, noteStoredMemo } from "./memo.ts"
 import { hasQuorum } from "./rights.ts"
 import type { QuorumState, QuorumStep, View } from "./state.ts"
@@ -33,6 +34,7 @@ export function storeQuorumEpoch(step: QuorumStep, voice: Epoch): number | undef
 export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseClaim | undefined {
   const { node, now } = step
   if (view.standing.kind !== "needs-witness") return undefined
+  if (isColdHalf(node) && mayBeForcedElsewhere(node, now)) return undefined
   if (view.memo.missing !== undefined && view.memo.missing.retryAt > now) return undefined
   const name = quorumLease(node.self.site)
   const seen = node.witness.watches.get(name)
@@ -44,6 +46,7 @@ export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseCl
     members: view.members,
     votes: votesOf(node.config, node.self.site, view.members),
     ownsService: step.above.isOwner(node),
+    ...leapedEpoch(node),
     ttl: node.config.timings.voiceTtl,
     seen: seen === undefined ? undefined : { epoch: seen.epoch, seq: seen.seq },
     waited: waitedOut(node, name, now),
@@ -76,6 +79,7 @@ export function onQuorumLease(
   const { node, now } = step
   const { view } = node
   if (view === undefined || sent.ring === undefined || !sameRing(sent.ring, view.ring)) return
+  if (isColdHalf(node) && node.forced === undefined && node.witness.forcedBy !== undefined) return
   if (!admitMemo(step, answer.memo)) return
   // An accepted object may repeat the number of an earlier grant that is announced already. Then only
   // the next view can announce the new one.

@@ -3,6 +3,7 @@
  * a long one ends as soon as the witness's vote is needed.
  */
 import { after, elapsed, type Instant, instant, millis } from "../../../protocol/units.ts"
+import { forcedPostInterval, isForced } from "../quorum/force/rules.ts"
 import { failuresMax, urgentPause } from "../quorum/posts.ts"
 import { hasQuorum } from "../quorum/rights.ts"
 import { createRandom, draw } from "../step/random.ts"
@@ -40,6 +41,14 @@ export function backoffUntil(node: TicketsState, now: Instant): Instant | undefi
   return afterAbout(failedAt, pause)
 }
 
+/** A forced membership does not wait for a lost post, so that it reaches the witness in time (SPEC FQ6). */
+export function nextForcedPost(node: TicketsState): Instant | undefined {
+  const { failures, reason = "", sent, counter } = node.witness
+  if (!isForced(node) || failures === 0 || isLasting(reason)) return undefined
+  const last = sent.get(counter)?.at
+  return last === undefined ? undefined : after(last, forcedPostInterval)
+}
+
 function idlePause(fault: string, failures: number): number {
   if (fault === "cloudflare-quota" && failures >= failuresMax) return pauseMax
   return Math.min((isLasting(fault) ? failures : failures - eagerFailures) * pauseStep, pauseMax)
@@ -66,7 +75,7 @@ function afterAbout(from: Instant, pause: number): Instant {
 
 /** Whether services would stop unless the witness answers soon. */
 function isRightAtStake(node: TicketsState, now: Instant): boolean {
-  if (!hasQuorum(node, now)) return false
+  if (!hasQuorum(node, now) || isForced(node)) return false
   if (node.view?.standing.kind === "needs-witness") return true
   return [...node.tickets.values()].some(
     (state) => witnessVotes(node, state) && holdsTicket(node, state, now) && needsWitness(node, state, now),

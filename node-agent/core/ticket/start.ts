@@ -84,7 +84,9 @@ function initialTickets(
         {
           ticket,
           knownEpoch: known?.epoch ?? epoch(0),
-          heardEpoch: epoch(Math.max(known?.epoch ?? 0, known?.givenUp ?? 0, known?.releasedEpoch ?? 0)),
+          heardEpoch: epoch(
+            Math.max(known?.epoch ?? 0, known?.givenUp ?? 0, known?.releasedEpoch ?? 0, known?.heard ?? 0),
+          ),
           pledgeNumber: known?.pledgeNumber ?? 0,
           releasedEpoch: known?.releasedEpoch ?? epoch(0),
           givenUp: known?.givenUp ?? epoch(0),

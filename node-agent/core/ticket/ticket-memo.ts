@@ -3,6 +3,7 @@
 import { parseJson } from "../../../protocol/json.ts"
 import type { Instant, Ticket } from "../../../protocol/units.ts"
 import { type LeaseSummary, ticketLease } from "../../../protocol/witness/lease.ts"
+import { isForced } from "../quorum/force/rules.ts"
 import { withSets } from "../replicated/in-sync.ts"
 import { asciiJson } from "../step/json.ts"
 import type { InSyncSet } from "../step/replica.ts"
@@ -71,7 +72,7 @@ export function memoDue(
     if (!hasWordOn(node, state, name)) return isCertain(node, service) ? [set] : []
     if (memo.isStale && isCertain(node, service)) return [set]
     // The claim is repeated while writes wait, because the vote that brought the report may have expired.
-    return set.leaving !== undefined && isOfThisGrant(node, state, set) ? [set] : []
+    return (set.leaving !== undefined || isForced(node)) && isOfThisGrant(node, state, set) ? [set] : []
   })
   if (due.length === 0) return undefined
   const kept = memo.sets.filter(

@@ -92,6 +92,7 @@ function isCountedLonger(
 export function mayVote(node: TicketsState, now: Instant): boolean {
   const { view } = node
   if (view === undefined) return false
+  if (view.isForced === true) return true
   const remembering = view.voters.filter((member) => (view.amnesia.get(member) ?? now) <= now)
   const standing = siteStanding(layoutsOf(node, view), remembering)
   return (

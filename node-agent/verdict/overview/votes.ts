@@ -97,7 +97,7 @@ function quorumBallot(status: NodeStatus, config: ClusterConfig): Ballot {
   const share = `${count} of ${expected} ${expected === 1 ? "vote" : "votes"}`
   return {
     title: rights.voice.held
-      ? `${site} has quorum with ${share}`
+      ? `${site} has ${rights.voice.by === "force" ? "a forced " : ""}quorum with ${share}`
       : `No quorum at ${node.name}${count < majority ? `: ${share}, and ${majority} are needed` : ""}`,
     votes: [
       ...(members.length > votersMax

@@ -150,6 +150,10 @@ export class World extends Simulator {
     return this.#oracle.violations
   }
 
+  tolerate(isTolerated: Oracle["isTolerated"]): void {
+    this.#oracle.isTolerated = isTolerated
+  }
+
   /** Number of commands that were acknowledged to operators. */
   get acknowledged(): number {
     return this.#oracle.acknowledged.count

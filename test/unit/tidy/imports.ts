@@ -32,6 +32,7 @@ const folders = {
     "configuration",
     "service",
     "recovery",
+    "force",
     "forecast",
   ],
   host: [

@@ -237,9 +237,11 @@ function assignWhenFenced(node: ServiceState, situation: Situation, target: Node
     const at = after(endOfRights(node, situation), margin)
     return now >= at ? { kind: "assign", node: target } : { kind: "wait", node: target, at, suspects }
   }
-  const open = suspects.filter(
-    (suspect) => !isConfirmedOff(node.ordered, situation.record, situation.ticket, suspect),
-  )
+  // The operator has vouched for the nodes that a force names (SPEC FQ2).
+  const vouched = situation.view.isForced === true ? node.forced?.unmet : undefined
+  const open = suspects
+    .filter((suspect) => !vouched?.includes(suspect))
+    .filter((suspect) => !isConfirmedOff(node.ordered, situation.record, situation.ticket, suspect))
   return open.length === 0 ? { kind: "assign", node: target } : { kind: "blocked", nodes: open }
 }
 
@@ -271,7 +273,7 @@ function endOfRights(node: ServiceState, { service, ticket, view }: Situation): 
   // A lease that was vacant or moved to this ring adds nothing: any two quorate memberships share a member,
   // and activateAt includes its old leases.
   const voice =
-    view.standing.kind === "needs-witness" && view.voice.waitedOut
+    view.standing.kind === "needs-witness" && view.voice.waitedOut && view.isForced !== true
       ? (view.voice.grantedAt ?? instant(Number.POSITIVE_INFINITY))
       : view.activateAt
   return instant(Math.max(view.activateAt, mandate, voice))

@@ -12,6 +12,7 @@ import {
   type Ticket,
 } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
+import { isForced } from "../../quorum/force/rules.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
 import { beginAct } from "../../quorum/view.ts"
 import { order } from "../../ring/token.ts"
@@ -72,7 +73,7 @@ export function onAnswer(step: TicketsStep, message: SiteMessage & { readonly ki
   if (message.granted) return countVote(step, message.ticket, message.id, message.epoch)
   log(step, "debug", "pledge-refused", { ticket: message.ticket, reason: message.reason })
   const state = node.tickets.get(message.ticket)
-  if (state === undefined || holdsTicket(node, state, now)) return
+  if (state === undefined || (holdsTicket(node, state, now) && !isForced(node))) return
   updateTicket(node, message.ticket, () => ({
     heardEpoch: epoch(Math.max(state.heardEpoch, message.known)),
     // The refusal belongs to this claim, not to an earlier one that was answered late.

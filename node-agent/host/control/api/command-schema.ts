@@ -50,6 +50,15 @@ const commandSchema = v.variant("kind", [
     stopsServices: v.optional(v.boolean()),
   }),
   v.object({ kind: v.picklist(["witness-accept", "witness-reclaim", "machine-adopt"]) }),
+  v.object({
+    kind: v.literal("quorum-force"),
+    off: v.pipe(
+      v.array(node),
+      v.nonEmpty(),
+      v.transform((ids) => [...new Set(ids)]),
+    ),
+    isTrial: v.optional(v.boolean()),
+  }),
   v.object({ kind: v.literal("key-rotate") }),
   v.object({ kind: v.literal("key-leave-out"), node }),
   v.object({ kind: v.literal("ping"), node, size: v.pipe(v.number(), v.integer()) }),

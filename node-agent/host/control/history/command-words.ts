@@ -22,6 +22,8 @@ export function commandWords(command: OperatorCommand, config: ClusterConfig): s
     case "witness-reclaim":
     case "machine-adopt":
       return command.kind
+    case "quorum-force":
+      return command.isTrial === true ? undefined : `${command.kind} ${command.off.map(nameOf).join(",")}`
     case "ticket-move":
       return `${command.kind} ${command.ticket} ${command.to}`
     case "service-move":

@@ -56,6 +56,8 @@ interface Seen {
   viewRing: RingId | undefined
   ringSequence: number
   durable: ReadonlyMap<string, number>
+  /** The incarnation that has stored a force which is not completed. */
+  forcedAt?: number | undefined
   /** The parts of the state that were checked last. Unchanged parts are skipped. */
   looked: Looked
 }
@@ -77,6 +79,8 @@ export type Violated = (now: number, rule: string, what: string) => void
 
 export class Oracle {
   readonly violations: string[] = []
+  /** For the stated limits of a forced quorum (SPEC FQ11). */
+  isTolerated: (rule: string, what: string) => boolean = () => false
   readonly #seen = new Map<Host, Seen>()
   /** By `ring|number`: the state, and the node that had it first. */
   readonly #states = new Map<string, { readonly text: string; readonly node: number }>()
@@ -98,6 +102,7 @@ export class Oracle {
   }
 
   #violated(now: number, rule: string, what: string): void {
+    if (this.isTolerated(rule, what)) return
     if (this.violations.length < violationsMax) this.violations.push(`t=${now.toFixed(2)} ${rule} ${what}`)
   }
 
@@ -281,6 +286,9 @@ export class Oracle {
   #checkDurable(host: Host, seen: Seen, now: number): void {
     const { disk: state } = host
     if (state === undefined || state === seen.looked.disk) return
+    // A start has undone a force (SPEC FQ8).
+    if (seen.forcedAt !== undefined && seen.forcedAt < state.incarnation) seen.durable = new Map()
+    seen.forcedAt = state.beforeForce?.incarnation
     seen.looked = { ...seen.looked, disk: state }
     const numbers = new Map<string, number>([
       ["incarnation", state.incarnation],

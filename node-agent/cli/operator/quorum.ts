@@ -1,0 +1,61 @@
+/** `quorumbeat quorum force`: runs the services without a quorum, on an operator's word (SPEC FQ). */
+import { nodeId } from "../../../protocol/units.ts"
+import type { NodeStatus } from "../../core/status.ts"
+import { exitStatus, print, usageFailure } from "../../processes/output.ts"
+import { forceWarning } from "../../verdict/forced.ts"
+import { agentOption, askCore, commandAgent, fetchStatus, Refusal } from "../agent-client.ts"
+import { action } from "../command-line/description.ts"
+import { noteChange } from "../command-line/outcome.ts"
+import { command } from "../command-line/parse.ts"
+import { confirmation, confirmed } from "./action.ts"
+
+export const quorum = command("quorum", {
+  summary: "run the services without a quorum, in an emergency",
+  about: `Lets this node and its membership run the services although too many voters are gone, for example the other node and the
+witness. You assert that all absent nodes are powered off. The forced quorum ends when enough voters are back.`,
+  notes: `The cluster cannot check your assertion. If an absent node is running, services run twice (split brain). The forced quorum also
+ends when this node or its agent restarts. A database stays down until you run quorumbeat service accept-loss.`,
+  actions: {
+    force: action({
+      summary: "assert that the absent nodes are off, and continue without them",
+      options: {
+        off: {
+          value: "NAMES",
+          required: true,
+          about: "all absent nodes or their sites, separated by commas",
+        },
+        ...confirmation,
+        ...agentOption,
+      },
+      examples: ["quorum force --off a1", "quorum force --off north,b2 --yes"],
+      changes: true,
+      async run({ values, show, isJson }) {
+        const directory = values["runtime-dir"]
+        const { status } = await fetchStatus(directory)
+        const nodes = [...new Set(values.off.split(",").flatMap((name) => nodesNamed(status, name.trim())))]
+        const force = { kind: "quorum-force", off: nodes.map(({ id }) => nodeId(id)) } as const
+        const names = nodes.map(({ name }) => name)
+        const warning = forceWarning(status, names)
+        const trial = await askCore(directory, { ...force, isTrial: true })
+        if (trial.kind === "refused") throw new Refusal(trial)
+        if (trial.isUnchanged !== true) {
+          if (!isJson) for (const line of warning) print(line)
+          if (!values.yes)
+            await confirmed(`services run twice unless you have powered off ${names.join(", ")}`)
+        }
+        const result = trial.isUnchanged ? trial : await commandAgent(directory, force)
+        noteChange(trial.isUnchanged !== true)
+        show({ kind: result.kind, message: result.message, warning }, () => result.message)
+        return exitStatus.done
+      },
+    }),
+  },
+})
+
+function nodesNamed({ node, peers, cluster }: NodeStatus, name: string) {
+  const all = [node, ...peers]
+  const named = all.filter((each) => each.name === name)
+  const found = named.length > 0 ? named : all.filter(({ site }) => site === name)
+  if (found.length === 0) throw usageFailure(`--off ${name}: not a node or site of cluster ${cluster}`)
+  return found
+}

@@ -1,0 +1,43 @@
+/** What a node knows of a forced quorum (SPEC FQ). `core/force/` changes it, and all layers read it. */
+
+import type { Epoch, Instant, NodeId, SiteId, WallTime } from "../../../../protocol/units.ts"
+import type { InSyncSet } from "../replica.ts"
+
+/** An operator's assertion, as nodes tell it to each other. */
+export interface Force {
+  readonly id: string
+  /** The node that took the command. The force lasts only as long as that agent runs. */
+  readonly anchor: NodeId
+  readonly site: SiteId
+  /** The nodes that are said to be powered off. */
+  readonly off: readonly NodeId[]
+  /** The quorum epoch of the forced memberships. */
+  readonly epoch: Epoch
+  /** For operators. */
+  readonly at: WallTime
+}
+
+/** A force that this node obeys. */
+export interface HeldForce {
+  readonly force: Force
+  readonly since: Instant
+  /** The nodes in `off` that have not yielded yet. Only notices pass between them and this node. */
+  readonly unmet: readonly NodeId[]
+  readonly nextNotice: Instant
+  /** The force is being undone. The agent restarts when this write is on the disk. */
+  readonly undoneBy: number | undefined
+}
+
+/** `completed`: the votes are back. `refuted`: a node was not off. `lapsed`: the anchor has restarted. */
+export type ForceOutcome = "completed" | "refuted" | "lapsed"
+
+export interface PastForce {
+  readonly id: string
+  readonly outcome: ForceOutcome
+}
+
+/** Whether the set follows from a loss that was accepted under the force. `before`: the sets that it found. */
+export function isForcedSet(set: InSyncSet, { epoch }: Force, before: readonly InSyncSet[] = []): boolean {
+  const found = before.find(({ service }) => service === set.service)
+  return Number(set.number.split(".").at(-3)) >= epoch && set.history !== found?.history
+}

@@ -1,0 +1,48 @@
+/** What operators are told about a forced quorum: before the command, while it lasts, and when it would help. */
+
+import { type Advice, command, remedy } from "../../protocol/remedy.ts"
+import type { NodeStatus } from "../core/status.ts"
+import type { Problem } from "./verdict.ts"
+
+export function forceWarning(
+  { node, services, witness }: NodeStatus,
+  off: readonly string[],
+): readonly string[] {
+  const names = off.join(", ")
+  const older = off.filter((name) => witness.unsealed_for?.includes(name))
+  return [
+    `You assert that these nodes are powered off: ${names}. They will not be fenced.`,
+    `If one of them is running, services run twice until it reaches ${node.name}. It then continues, and what was written here is given up.`,
+    `If they start while they cannot reach ${node.name}, services may also run twice, until they reach it and yield.`,
+    `To prevent that, repair the network to ${node.name} before you power them on, or keep their agents stopped until it works.`,
+    ...(older.length > 0
+      ? [
+          `Agents before 0.4.0 do not wait for a forced node. Upgrade these before they start: ${older.join(", ")}.`,
+        ]
+      : []),
+    ...services
+      .filter(({ replicas }) => replicas !== undefined)
+      .map(
+        ({ name }) =>
+          `${name} is not promoted, because its copy here may lack acknowledged writes. To give those up: quorumbeat service accept-loss ${name} NODE`,
+      ),
+    `The forced quorum ends when enough voters are back. If ${node.name} or its agent restarts before that, check again and repeat this command.`,
+  ]
+}
+
+export function forcedFaults({ forced }: NodeStatus): readonly Problem[] {
+  if (forced === undefined) return []
+  const { node, here, off } = forced
+  const text = `quorum is forced on ${node}${off === undefined ? "" : `, without ${off.join(", ")}`}`
+  const fix = here
+    ? `Bring the missing voters back. Repair the network to ${node} before you power a node on.`
+    : `Repair the network to ${node}. The forced quorum ends when enough voters reach it.`
+  return [{ text, fix, critical: true }]
+}
+
+/** Adds the command to the advice for a lost quorum or ticket, if it would be accepted. */
+export function withForceAdvice({ forceable }: NodeStatus, advice: Advice): Advice {
+  return forceable === undefined
+    ? advice
+    : remedy`${advice} In an emergency, make sure that the absent nodes are powered off, then run ${command(`quorumbeat quorum force --off ${forceable.join(",")}`)}`
+}
