@@ -1,6 +1,7 @@
 /** Searches for a run that catches a removed rule. */
 import { configOf } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
+import type { playEmergency } from "./force/emergency.ts"
 import type { Mutation } from "./mutations.ts"
 import type * as schedulesModule from "./schedules.ts"
 import type { Schedule } from "./schedules.ts"
@@ -19,6 +20,13 @@ export async function catchMutation(
   { patches, shown }: Mutation,
   atMost = seedsMax,
 ): Promise<Caught | undefined> {
+  if (shown.by === "emergency") {
+    const patched = (await importPatched("test/simulation/force/emergency.ts", patches)) as {
+      playEmergency: typeof playEmergency
+    }
+    const what = orAssertion(() => patched.playEmergency(shown.emergency))
+    return what === undefined ? undefined : { by: `an emergency of ${shown.emergency.shape}`, what }
+  }
   const engine = (await importPatched("test/simulation/schedules.ts", patches)) as typeof schedulesModule
   if (shown.by === "schedule") {
     const { layout, config, play }: Schedule = engine.schedules[shown.schedule]

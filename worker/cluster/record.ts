@@ -50,7 +50,7 @@ export interface WitnessRecord {
   readonly deleted?: DeletedCluster | undefined
   readonly marks?: StoredList | undefined
   readonly orders?: StoredList | undefined
-readonly forced?: ArbiterState["forced"]
+  readonly forced?: ArbiterState["forced"]
   readonly watch: Watch
   readonly meter: Meter
   /** As the cron trigger last brought it (A20). */
@@ -148,7 +148,18 @@ function decide(
   const [marks, orders] = sealedLists.map((name) =>
     withList(record[name], summaries, arbitration, mayWrite ? now : undefined, name),
   )
-  const next = { ...record, leases, lastDocuments, copies, restore, marks, orders, forced, watch, meter: noted.meter }
+  const next = {
+    ...record,
+    leases,
+    lastDocuments,
+    copies,
+    restore,
+    marks,
+    orders,
+    forced,
+    watch,
+    meter: noted.meter,
+  }
   const events = [
     ...leaseEvents(before, arbitration.state, now),
     ...current.flatMap((summary) => rollbackEvents(before, summary, now)),
@@ -291,7 +302,7 @@ function mustStore(
   if (arbitration.answers.flat().some(({ kind }) => kind !== "refused")) return true
   if (next.leases !== record.leases || next.restore !== record.restore) return true
   if (sealedLists.some((name) => next[name] !== record[name])) return true
-if (next.forced !== record.forced) return true
+  if (next.forced !== record.forced) return true
   if (current.length === 0) return false
   if (fingerprintOf(next.watch) !== fingerprintOf(record.watch)) return true
   return !isQuiet(next) && Math.abs(now - record.storedAt) >= storedEveryMs

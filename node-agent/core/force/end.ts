@@ -48,8 +48,8 @@ export function completeIfDue(step: ServiceStep): void {
 /** Whether no ticket depends on the force any more. */
 export function hasVotedTickets(step: ServiceStep): boolean {
   const { node, now } = step
-const { failures, reason, lastReply = 0 } = node.witness
-const answers = failures === 0 && reason === undefined && lastReply > (node.forced?.since ?? now)
+  const { failures, reason, lastReply = 0 } = node.witness
+  const answers = failures === 0 && reason === undefined && lastReply > (node.forced?.since ?? now)
   return sharedTickets(node).every((state) => {
     if (!holdsTicket(node, state, now))
       return !wantsToClaim(step, state) && hasVoters(node, state, answers && witnessInReach(step, state))

@@ -33,6 +33,8 @@ export interface Emergency {
   readonly database?: "loss-accepted" | "waits" | undefined
   /** The others continued alone before they failed, so they know later epochs. */
   readonly isBehind?: boolean
+  /** The witness returns when the others are already asking for it. */
+  readonly isWitnessLast?: boolean
   readonly reboot?: "only" | "and-repeat" | undefined
   readonly seed?: number
 }
@@ -48,6 +50,7 @@ export function drawEmergency(seed: number): Emergency {
     database: pick(undefined, undefined, "loss-accepted", "loss-accepted", "waits"),
     isBehind: pick(false, true),
     reboot: pick(undefined, undefined, undefined, "only", "and-repeat"),
+    isWitnessLast: pick(false, true),
   }
 }
 
@@ -168,7 +171,7 @@ export class EmergencyRun {
     if (isHeard) this.#endOverlap()
     else if (this.#isForced() && (reach === "nobody" || !shapes[shape].needsWitness)) this.#allowOverlap()
     const delay = () => (draw(this.#random) < 0.5 ? 0 : 4_000 * draw(this.#random))
-    world.after(delay(), () => {
+    world.after(delay() + (this.#emergency.isWitnessLast ? 6_000 : 0), () => {
       world.witnessUp = true
     })
     if (!isFalse) for (const id of this.others) world.after(delay(), () => world.start(id))
@@ -222,7 +225,10 @@ export class EmergencyRun {
   }
 
   #endOverlap(): void {
-    this.#overlapUntil = Math.min(this.#overlapUntil, this.world.now + overlapEndsWithin + this.world.config.timings.lease)
+    this.#overlapUntil = Math.min(
+      this.#overlapUntil,
+      this.world.now + overlapEndsWithin + this.world.config.timings.lease,
+    )
   }
 
   #isForced(): boolean {

@@ -1,0 +1,121 @@
+/** `quorum force` in the simulator. `npm run simulate -- --emergencies` draws more cases. */
+import { describe, expect, test } from "vitest"
+import { statusOf } from "../../../node-agent/core/status.ts"
+import { nodeId } from "../../../protocol/units.ts"
+import { service } from "../../support/config-builder.ts"
+import { configOf } from "../../support/layouts.ts"
+import { World } from "../world/world.ts"
+import { EmergencyRun, playEmergency, type Shape, shapes } from "./emergency.ts"
+import { forceMutations } from "./mutations.ts"
+
+function force(world: World, id: number, ...off: readonly number[]): string | undefined {
+  world.command(id, { kind: "quorum-force", off: off.map(nodeId) })
+  return world.answers.at(-1)?.result.message
+}
+
+const status = (world: World, id: number) => statusOf(world.core(id), world.core(id).steppedAt)
+
+describe.each(Object.keys(shapes) as Shape[])("%s", (shape) => {
+  test("[FQ5] [FQ9] the others yield, and the force ends without a stop", () => {
+    expect(playEmergency({ shape, reach: "all", isBehind: true })).toBeUndefined()
+  })
+
+  test("[FQ7] [FQ11] a side that ran all along is not stopped, and the overlap ends at the first contact", () => {
+    expect(playEmergency({ shape, reach: "all", isFalse: true })).toBeUndefined()
+  })
+
+  test("[FQ8] after a reboot nothing runs until the command is repeated", () => {
+    expect(playEmergency({ shape, reach: "all", reboot: "and-repeat" })).toBeUndefined()
+  })
+})
+
+test.each(forceMutations)(
+  "[FQ3] [FQ4] [FQ6] [FQ10] nothing breaks in the emergency of $name",
+  ({ shown }) => {
+    expect(shown.by === "emergency" && playEmergency(shown.emergency)).toBeUndefined()
+  },
+)
+
+test("[FQ1] the command is refused unless it is needed and names exactly the silent nodes", () => {
+  const { world } = new EmergencyRun({ shape: "three nodes", reach: "all" })
+  expect(force(world, 3, 1)).toBe("not off, but online: n1")
+  world.powerOff(1)
+  world.run(15_000)
+  expect(force(world, 3, 1)).toMatch(/^enough voters answer/)
+  expect(status(world, 3).forceable).toBeUndefined()
+  world.powerOff(2)
+  world.run(4_000)
+  expect(force(world, 3, 1)).toMatch(/^absent too: n2/)
+  expect(force(world, 3, 1, 2)).toMatch(/^not silent for long enough: n2/)
+  world.run(10_000)
+  expect(status(world, 3).forceable).toEqual(["n1", "n2"])
+  expect(force(world, 3, 1, 2)).toBe("quorum is forced on n3, without n1, n2")
+  world.run(3_000)
+  expect(force(world, 3, 1, 2)).toBe("quorum is already forced")
+})
+
+test("[FQ2] the named nodes need no confirmation, and another survivor can replace a lost anchor", () => {
+  const world = new World(configOf("1x4", { service: [service("ledger", { proof: "operator" })] }))
+  world.start()
+  world.run(5_000)
+  world.witnessUp = false
+  for (const [anchor, ...off] of [
+    [3, 1, 2],
+    [4, 1, 2, 3],
+  ] as const) {
+    world.powerOff(...off)
+    world.run(12_000)
+    expect(world.active("ledger")).toEqual([])
+    force(world, anchor, ...off)
+    world.run(2_000)
+    expect(world.active("ledger")).toEqual([anchor])
+  }
+  expect(world.violations).toEqual([])
+})
+
+test.each(["pair", "two sites"] as const)("[FQ9] %s: the witness alone ends the force", (shape) => {
+  const run = new EmergencyRun({ shape, reach: "all", isBehind: true, database: "loss-accepted" })
+  const { world } = run
+  run.fail()
+  run.force()
+  const epoch = world.epochOf(2, "ledger")
+  world.heal()
+  world.witnessUp = true
+  world.run(60_000)
+  expect([status(world, 2).forced, world.arbiter.forced]).toEqual([undefined, undefined])
+  expect(world.epochOf(2, "ledger")).toBe(epoch)
+  // The witness now knows that node 1 lacks writes.
+  world.powerOff(2)
+  world.start(1)
+  world.run(90_000)
+  expect(world.active("ledger")).toEqual([])
+  expect(world.violations).toEqual([])
+})
+
+test("[FQ8] after a lapse, the returning node's older data is not promoted", () => {
+  const run = new EmergencyRun({ shape: "pair", reach: "all", isBehind: true, database: "loss-accepted" })
+  run.fail()
+  run.force()
+  run.reboot()
+  run.bringBack()
+  run.world.run(30_000)
+  expect(run.world.active("ledger")).toEqual([])
+})
+
+test.each([
+  ["1x2", [2]],
+  ["1x3", [2, 3]],
+  ["2x1", [1]],
+  ["3x1", [1, 2]],
+] as const)("[FQ6] %s: a part of the cluster waits less than 2 s longer than the whole", (layout, part) => {
+  const [whole = 0, cold = 0] = [[], part].map((ids) => {
+    const world = new World(configOf(layout))
+    world.start()
+    world.run(60_000)
+    world.powerOff(...world.hosts.keys())
+    world.start(...ids)
+    expect(world.runUntil(() => world.active("ledger").length === 1, 20_000)).toBe(true)
+    return world.now
+  })
+  expect(cold - whole).toBeLessThan(2_000)
+})
