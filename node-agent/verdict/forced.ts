@@ -1,4 +1,4 @@
-/** What operators are told about a forced quorum: before the command, while it lasts, and when it would help. */
+/** What operators are told about a forced quorum. */
 
 import { type Advice, command, remedy } from "../../protocol/remedy.ts"
 import type { NodeStatus } from "../core/status.ts"

@@ -1,4 +1,4 @@
-/** A start undoes a force that was not completed, because the others may have continued instead (SPEC FQ8). */
+/** A start undoes a force that was not completed, because the others may have continued (SPEC FQ8). */
 
 import { epoch } from "../../../protocol/units.ts"
 import { learnMark } from "../quorum/high-water.ts"

@@ -36,7 +36,7 @@ export interface PastForce {
   readonly outcome: ForceOutcome
 }
 
-/** Whether the set follows from a loss that was accepted under the force. `before`: the sets that it found. */
+/** Whether the set follows from a loss that was accepted under the force. `before`: the earlier sets. */
 export function isForcedSet(set: InSyncSet, { epoch }: Force, before: readonly InSyncSet[] = []): boolean {
   const found = before.find(({ service }) => service === set.service)
   return Number(set.number.split(".").at(-3)) >= epoch && set.history !== found?.history
