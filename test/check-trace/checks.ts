@@ -120,7 +120,7 @@ function disagreements(agreements: readonly Agreement[]): readonly string[] {
   for (const each of agreements) {
     const { node, site, ring, number } = each
     const state = firstOf(states, `${site} ${ring} ${number}`, each)
-    if (state.digest !== each.digest)
+    if (state.agreed && each.agreed ? state.agreed !== each.agreed : state.digest !== each.digest)
       violations.push(`[I4] ${site}: nodes ${state.node} and ${node} differ after ${number} in ring ${ring}`)
     const view = firstOf(rings, `${site} ${ring}`, each)
     if (view.members !== each.members)

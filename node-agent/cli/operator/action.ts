@@ -2,9 +2,11 @@
  * Actions that operate the cluster through the agent on this machine. They share `--runtime-dir`, and the
  * confirmation of a risk.
  */
+
 import { assert } from "../../../protocol/assert.ts"
 import { printable } from "../../../protocol/printable.ts"
 import type { NodeStatus } from "../../core/status.ts"
+import type { CommandResult } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
 import {
@@ -78,11 +80,17 @@ export function coreAction<const Described extends Options, const Names extends 
       const result = await withAgent(first, () => commandAgent(directory, command))
       for (const agent of others) await withAgent(agent, () => commandAgent(directory, command))
       await settle?.(words, directory)
-      show(result, () => result.message)
+      show(result, () => [result.message, ...storedLine(result)].join("\n"))
       if (awaitEffect !== undefined) print(await awaitEffect())
       return exitStatus.done
     },
   })
+}
+
+function storedLine(result: CommandResult): readonly string[] {
+  const reach = result.kind === "done" ? result.reach : undefined
+  const holders = [...(reach?.nodes ?? []), ...(reach?.witness ? ["the witness"] : [])]
+  return holders.length === 0 ? [] : [`stored on ${holders.join(", ")}`]
 }
 
 async function confirmedOn(

@@ -105,7 +105,7 @@ const lab = useLab({
   sites: [{ name: "a", nodes: names }],
   hasWitness: false,
   machines: { isContainer: true, interfaces: (host) => [[`10.96.0.${host}/24`], [`10.97.0.${host}/24`]] },
-  agentDisks: { bytes: 256 * 1024, files: 200 },
+  agentDisks: { bytes: 512 * 1024, files: 200 },
   ledgerResources: [{ kind: "ip", name: "address", address: virtualIp, device: "eth1" }],
   companions: ({ machines }) => {
     machines.addGuest("client")

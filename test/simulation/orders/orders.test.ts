@@ -152,6 +152,18 @@ test("[OR7] an upgraded node takes the orders from older agents, and the answer 
   })
 })
 
+test("[OR7] beside an older coordinator, orders reach the other site, and maintenance stays at one", () => {
+  const world = new Operated(calmConfigOf("2x2"))
+  world.host(1).versions = { min: 2, max: 4 }
+  world.up().give(1, stop)
+  world.run(2_000)
+  expect(listed(world, 3)).toEqual(["stop ledger: by an unknown user"])
+  expect(world.give(2, { kind: "maintenance-on", service: undefined }).message).toContain(
+    "only to site north",
+  )
+  expect(statusAt(world, 3).maintenance).toBe(false)
+})
+
 const seeds = Array.from(
   { length: Number(process.env.SEEDS ?? 1) },
   (_, index) => Number(process.env.FIRST ?? 1) + index,

@@ -10,6 +10,7 @@ import { storesOrders } from "../../../../protocol/version.ts"
 import type { Reply, Summary } from "../../../../protocol/witness/summaries.ts"
 import { versionWith } from "../../link/session.ts"
 import { type SiteMessage, sendSiteMessage } from "../../link/site-messages.ts"
+import { ringVersion } from "../../ring/token.ts"
 import { keeping } from "../../step/derived.ts"
 import { asciiJson } from "../../step/json.ts"
 import { newestOrders, type Order, ordersDigest, ordersOf } from "../../step/orders/list.ts"
@@ -138,15 +139,17 @@ function isConfirming({ operator }: ServiceState): boolean {
 }
 
 const peersToAsk = keeping<ServiceState, readonly NodeId[]>({
-  parts: ({ orders, view, sites, self, operator }) => [orders, view, sites, self, operator],
+  parts: (node) => [node.orders, node.view, node.sites, node.self, node.operator, ringVersion(node)],
   derive: (node) => {
     const { orders, view, self } = node
     const isWaiting = isConfirming(node)
+    // The coordinator may be an older agent, which spreads nothing.
+    const spreads = view?.coordinator === self.id || ringVersion(node) < storesOrders
     const differing = peersInReach(node).filter((id) => {
       const { digest, disk } = peerOrders(node, id)
       // The coordinator also knows whether the witness has the orders.
       if (isWaiting) return digest !== orders.digest || disk === "writing" || id === view?.coordinator
-      return digest !== orders.digest && (view?.coordinator === self.id || view?.coordinator === id)
+      return digest !== orders.digest && (spreads || view?.coordinator === id)
     })
     const named = [...orders.peers].flatMap(([id, { wantedUntil }]) =>
       wantedUntil === undefined ? [] : [id],
