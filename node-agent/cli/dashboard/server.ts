@@ -165,6 +165,8 @@ async function* liveViews(views: Views, name: LivePage, isWanted: () => boolean)
     if (view === undefined) yield Buffer.from("event: no-agent\ndata: -\n\n")
     else if (view.now - view.age !== (last && last.now - last.age))
       yield Buffer.from(`data: ${JSON.stringify(view)}\n\n`)
+    // Only a write tells a client that has left from one that has closed its sending side.
+    else yield Buffer.from(":\n")
     last = view
     await sleep(pollInterval)
   }

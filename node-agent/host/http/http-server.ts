@@ -53,6 +53,9 @@ export function createHttpServer(service: HttpService, tls?: ServerOptions): Ser
     tls === undefined
       ? http.createServer(limits, listener)
       : https.createServer({ ...tls, ...limits, handshakeTimeout: receiveTimeout }, listener)
+  // Otherwise Node drops the response when a client such as `socat` closes its sending side after the request.
+  Object.assign(server, { httpAllowHalfOpen: true })
+  server.on("secureConnection", (socket) => Object.assign(socket, { allowHalfOpen: true }))
   server.maxConnections = connectionsMax
   // Errors from `listen` are handled by its caller.
   server.on("error", (cause) => server.listening && service.failed(reasonOf(cause)))
