@@ -20,6 +20,8 @@ export interface QuorumbeatPlan {
   readonly profile: ProfileName
   /** Keys of `[timings]`. */
   readonly timings: Readonly<Record<string, number>>
+  /** The nodes are divided evenly among this many sites (1). */
+  readonly sites?: number
 }
 
 interface LogLine {
@@ -45,10 +47,13 @@ export class QuorumbeatRing implements RingSystem {
   static async prepare(
     { directory, program }: Workplace,
     network: RingNetwork,
-    { profile, timings }: QuorumbeatPlan,
+    { profile, timings, sites: siteCount = 1 }: QuorumbeatPlan,
   ): Promise<QuorumbeatRing> {
     const { nodes, namespaces } = network
-    const sites = [{ name: "site", nodes }]
+    const perSite = nodes.length / siteCount
+    const sites = Array.from({ length: siteCount }, (_, index) => {
+      return { name: `site${index + 1}`, nodes: nodes.slice(index * perSite, (index + 1) * perSite) }
+    })
     const own = mkdtempSync(join(directory, "ring-"))
     const services = join(own, "services")
     mkdirSync(services)
@@ -128,6 +133,12 @@ export class QuorumbeatRing implements RingSystem {
     const marked = `"event":"${event}"`
     const text = readFileSync(this.cluster.agent(node).node.logFile, "utf8")
     return text.split("\n").flatMap((line) => (line.includes(marked) ? [JSON.parse(line)] : []))
+  }
+
+  /** Events that were logged as errors. */
+  errors(node: string): readonly string[] {
+    const text = readFileSync(this.cluster.agent(node).node.logFile, "utf8")
+    return [...text.matchAll(/^\{"level":"error".*?"event":"([^"]+)"/gm)].map(([, event = ""]) => event)
   }
 
   close(): Promise<void> {

@@ -9,8 +9,22 @@ import type { Section } from "../section.ts"
 import { hostile } from "./hostile.ts"
 import { type Bench, corosyncSizes, quorumbeatSizes } from "./sizes.ts"
 import { stress } from "./stress.ts"
+import { threeSites } from "./three-sites.ts"
+import { virtualSizes } from "./virtual.ts"
+
+const parts: Readonly<Record<string, (bench: Bench) => Promise<void>>> = {
+  sizes: quorumbeatSizes,
+  async corosync(bench) {
+    const skipped = whySkipped("Corosync")
+    if (skipped === undefined) await corosyncSizes(bench)
+    else bench.say(`\n${skipped}`)
+  },
+  virtual: virtualSizes,
+  sites: threeSites,
+}
 
 const defaults = {
+  parts: "sizes,corosync",
   sizes: "3,8,16,30",
   profiles: "industrial,energy",
   minutes: "10",
@@ -29,18 +43,29 @@ const sizesOption: Option = {
       : `needs numbers from 2 to 30, not "${text}"`,
 }
 
+const durationOption = (about: string): Option => ({
+  value: "N",
+  about,
+  problemOf: (text) => (Number(text) > 0 ? undefined : `needs a number above 0, not "${text}"`),
+})
+
 export const ringSections: readonly Section[] = [
   {
     name: "ring",
     title: "rings of several sizes: kill -9 until the new membership, CPU and packets, beside Corosync",
     repeats: 7,
-    options: { sizes: sizesOption, profiles: profilesOption },
-    measure: measuring(async (bench) => {
-      await quorumbeatSizes(bench)
-      const skipped = whySkipped("Corosync")
-      if (skipped === undefined) await corosyncSizes(bench)
-      else bench.say(`\n${skipped}`)
-    }),
+    options: {
+      sizes: sizesOption,
+      profiles: profilesOption,
+      parts: listOption(
+        `any of sizes, corosync, virtual (simulated), sites (three of ten nodes) (${defaults.parts})`,
+        Object.keys(parts),
+      ),
+    },
+    measure: (section) =>
+      measuring(async (bench) => {
+        for (const name of (section.options.parts ?? defaults.parts).split(",")) await parts[name]?.(bench)
+      })(section),
   },
   {
     name: "stress",
@@ -49,11 +74,7 @@ export const ringSections: readonly Section[] = [
     options: {
       sizes: sizesOption,
       profiles: profilesOption,
-      minutes: {
-        value: "N",
-        about: `duration for each size and profile (${defaults.minutes})`,
-        problemOf: (text) => (Number(text) > 0 ? undefined : `needs a number above 0, not "${text}"`),
-      },
+      minutes: durationOption(`duration for each size and profile (${defaults.minutes})`),
     },
     measure: measuring((bench) => {
       if (!isOnPath("stress-ng")) throw new Error("needs stress-ng")
@@ -65,7 +86,7 @@ export const ringSections: readonly Section[] = [
     title: "a flood of each kind of invalid datagram: what it costs, and whether the ring keeps its lease",
     options: {
       profiles: profilesOption,
-      seconds: countOption(`duration of each kind (${defaults.seconds})`),
+      seconds: durationOption(`duration of each kind (${defaults.seconds})`),
       rate: countOption(`datagrams a second (${defaults.rate})`),
     },
     measure: measuring(hostile),

@@ -90,14 +90,14 @@ export async function corosyncSizes(bench: Bench): Promise<void> {
   }
 }
 
-function heading({ say }: Bench, title: string): void {
+export function heading({ say }: Bench, title: string): void {
   say(`\n${title}`)
   say(
     "  nodes   formed   kill to last view (min / median / max)   ratio   start ordered   running   CPU a node (most)   a node sends           ring sends",
   )
 }
 
-function line(
+export function line(
   { say }: Bench,
   count: number,
   { formation, cost, detection }: Measured,
@@ -122,6 +122,6 @@ function line(
   )
 }
 
-function spread({ count, min, median, max }: Statistics): string {
+export function spread({ count, min, median, max }: Statistics): string {
   return `${Math.round(min)} / ${Math.round(median)} / ${Math.round(max)} ms (${count} kills)`
 }
