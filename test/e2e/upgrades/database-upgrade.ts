@@ -1,5 +1,5 @@
 /**
- * PostgreSQL at two sites with a writing client, while agents and witness change between release 0.2.0 and the current
+ * PostgreSQL at two sites with a writing client, while agents and witness change between a release and the current
  * program. The methods are operator actions and the faults that may interrupt them. Each ends with a check that the primary
  * has every acknowledged write, and that no two servers acknowledged writes at the same time.
  */

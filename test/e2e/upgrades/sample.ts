@@ -105,7 +105,7 @@ export class Sample {
   }
 
   /** `configuration`: a file of the sample. Each node gets a copy of its own. */
-  start(name: string, configuration?: string): Agent {
+  start(name: string, configuration?: string, options?: readonly string[]): Agent {
     const { nodes } = this.#place
     const own =
       nodes === undefined ? join(this.directory, `agent-${name}`) : join(this.directory, nodes, name)
@@ -130,6 +130,7 @@ export class Sample {
     const layout = { configFile } as ClusterLayout
     const agent = new Agent(node, layout, {
       program: this.program,
+      options,
       trace: true,
       scheduling: "auto",
       machine: this.#machine,
@@ -173,14 +174,14 @@ export class Sample {
     return JSON.parse(text)
   }
 
-  /** Asks the witness. */
+  /** Asks the witness, unless `path` is a whole URL. */
   get(path: string, credential = "operator.credential"): Promise<Omit<Answer, "number">> {
     const { port } = this.#place
     this.#questions += 1
     const number = this.#questions
     const question: Question = {
       number,
-      url: `http://127.0.0.1:${port}${path}`,
+      url: new URL(path, `http://127.0.0.1:${port}`).href,
       credential: readFileSync(this.#key(credential), "utf8").trim(),
     }
     return new Promise((resolve) => {
@@ -276,4 +277,16 @@ export const serviceOf = ({ services }: Status, name: string) => services.find((
 export function runs(status: Status, name: string, ...owners: readonly string[]): boolean {
   const { state, owner = "" } = serviceOf(status, name) ?? {}
   return state === "running" && owners.includes(owner)
+}
+
+/** For the pair of 0.2.0. */
+export function bothRun(sample: Sample, agents: readonly Agent[]) {
+  return sample.statusesWhen(agents, "both services run, with both nodes in sync", (all) =>
+    all.every(
+      (status) =>
+        ["ledger", "store"].every((name) => runs(status, name, "a1", "a2")) &&
+        serviceOf(status, "store")?.replicas?.filter((each) => each.in_sync).length === 2 &&
+        status.witness.state === "ok",
+    ),
+  )
 }

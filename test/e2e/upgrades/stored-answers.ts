@@ -79,3 +79,11 @@ function idOf(entry: unknown): string | undefined {
 function isFields(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value)
 }
+
+/** Each field as `.path type`. The entries of a list share the path `list[]`. */
+export function fieldsOf(value: unknown, path = ""): readonly string[] {
+  if (Array.isArray(value)) return value.flatMap((entry) => fieldsOf(entry, `${path}[]`))
+  if (typeof value !== "object" || value === null)
+    return [`${path} ${value === null ? "null" : typeof value}`]
+  return Object.entries(value).flatMap(([name, each]) => fieldsOf(each, `${path}.${name}`))
+}

@@ -7,12 +7,11 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { fetchHistory } from "../../../node-agent/cli/agent-client.ts"
 import { mergeHistories } from "../../../node-agent/cli/history/merge.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import type { Agent } from "../../support/cluster/agent.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
 import { useRelease } from "./release.ts"
-import { runs, type Sample, type SampleName, serviceOf, withSample } from "./sample.ts"
-import { expectStoredAnswers } from "./stored-answers.ts"
+import { bothRun, runs, type Sample, type SampleName, serviceOf, withSample } from "./sample.ts"
+import { expectStoredAnswers, fieldsOf } from "./stored-answers.ts"
 
 const release = useRelease("0.2.0")
 const timeout = 60_000
@@ -30,14 +29,6 @@ const textOf = (...path: readonly string[]) => readFileSync(join(...path), "utf8
 const linesOf = (text: string) => text.trimEnd().split("\n")
 const released = (name: string) => linesOf(textOf(import.meta.dirname, "../../fixtures/0.2.0/names", name))
 
-/** Each field as `.path type`. The entries of a list share the path `list[]`. */
-function fieldsOf(value: unknown, path = ""): readonly string[] {
-  if (Array.isArray(value)) return value.flatMap((entry) => fieldsOf(entry, `${path}[]`))
-  if (typeof value !== "object" || value === null)
-    return [`${path} ${value === null ? "null" : typeof value}`]
-  return Object.entries(value).flatMap(([name, each]) => fieldsOf(each, `${path}.${name}`))
-}
-
 /**
  * Compares a history with the stored output of `history --json`, ignoring wording and newer entries.
  * The output has no field for the kind of an entry, so sentences that differed must still differ.
@@ -53,17 +44,6 @@ function expectSameHistory(current: readonly { text: string }[], stored: string)
     for (const part of text.match(data) ?? []) expect(now[index]?.text).toContain(part)
   const firstUses = (all: typeof before) => all.map(({ text }) => all.findIndex((each) => each.text === text))
   expect(firstUses(now)).toEqual(firstUses(before))
-}
-
-function bothRun(sample: Sample, agents: readonly Agent[]) {
-  return sample.statusesWhen(agents, "both services run, with both nodes in sync", (all) =>
-    all.every(
-      (status) =>
-        ["ledger", "store"].every((name) => runs(status, name, "a1", "a2")) &&
-        serviceOf(status, "store")?.replicas?.filter((each) => each.in_sync).length === 2 &&
-        status.witness.state === "ok",
-    ),
-  )
 }
 
 describe("data of version 0.2.0", () => {
