@@ -53,7 +53,7 @@ export function createHttpServer(service: HttpService, tls?: ServerOptions): Ser
     tls === undefined
       ? http.createServer(limits, listener)
       : https.createServer({ ...tls, ...limits, handshakeTimeout: receiveTimeout }, listener)
-  // Otherwise Node drops the response when a client such as `socat` closes its sending side after the request.
+  // Otherwise Node drops the response when a client closes its sending side after the request.
   Object.assign(server, { httpAllowHalfOpen: true })
   server.on("secureConnection", (socket) => Object.assign(socket, { allowHalfOpen: true }))
   server.maxConnections = connectionsMax
