@@ -15,8 +15,10 @@ import { writeLogLine } from "./control/log-writer.ts"
 import { abandonedServices } from "./control/services/activation-file.ts"
 import { type RecordedAddress, readAddressRecord, writeAddressRecord } from "./files/address-record.ts"
 import { addressesOfServices, gatedServices, virtualIpsAnywhere } from "./gated-services.ts"
+import { removeMark } from "./kernel/address-changes.ts"
 import { wallNow } from "./kernel/clock.ts"
 import type { Gate, GatedServices } from "./kernel/gate/gate.ts"
+import { holdersOf } from "./kernel/interface.ts"
 import { InterfaceWatch } from "./kernel/interface-watch.ts"
 import type { Native } from "./kernel/native.ts"
 import { recoverAddresses, type UnmarkedOptions } from "./unmarked-addresses.ts"
@@ -146,6 +148,19 @@ export class OwnAddresses {
       hasChanged = this.#watch?.update() === true
     })
     return hasChanged
+  }
+
+  /** The cluster ends (SPEC LC31). `after-stop` would remove an address that still has the mark. */
+  giveToMachine(): void {
+    const { native } = this.#options
+    if (native === undefined) return
+    for (const ip of this.#record) {
+      const reason = attempt(() => {
+        for (const holder of holdersOf(native, zoned(ip)))
+          if (holder.origin === "agent") removeMark(native, holder, ip.address)
+      })
+      if (reason !== undefined) this.#logError("address-not-kept", reason)
+    }
   }
 
   close(): void {

@@ -24,6 +24,8 @@ export interface Driver<Config> {
   replica?(config: Config, context: DriverContext): ReplicaResource
   /** For `config check --resources`. Changes nothing. `config` is one of the resources of `service`. */
   checkMachine(config: Config, service: CloneConfig, cluster: ClusterConfig): Promise<MachineCheck>
+  /** After the last agent has exited (SPEC LC31). Returns how to make the running resource start at boot. */
+  leaveRunning?(config: Config, service: CloneConfig, cluster: ClusterConfig): Promise<string>
 }
 
 /** The code for a kind whose resources are or may be pointers. */

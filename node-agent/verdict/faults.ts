@@ -236,6 +236,12 @@ function witnessFaults({ witness, peers, node }: Status, from: Viewpoint): reado
   // The advice is to be followed on the node.
   const local = witnessAdvice(reason)
   const advice = local && from !== onThisNode ? `On ${node.name}: ${local}` : local
+  // A peer with another ring key is running, so it will name the witness once the keys are the same.
+  const isLockedOut = peers.some((peer) => peer.site === node.site && peer.other_ring_key === true)
+  const unpinned = problem(
+    `${from.node} has lost its state, and does not know yet which witness to trust`,
+    isLockedOut ? undefined : advice,
+  )
   const held = "the witness was restored or copied, and gives no vote until its state is confirmed"
   return [
     ...(witness.memo_refused
@@ -260,7 +266,7 @@ function witnessFaults({ witness, peers, node }: Status, from: Viewpoint): reado
         ? [problem(`${from.node} cannot reach the witness: ${reason}`, advice)]
         : state === "ok"
           ? []
-          : [problem(`the witness is ${state}`, advice)]),
+          : [reason === "no-pin" ? unpinned : problem(`the witness is ${state}`, advice)]),
     ...others.map(({ name }) => problemOf({ code: "no-uplink", node: name })),
     ...refused.map((name) => problemOf({ code: "refused-by-witness", node: name })),
   ]

@@ -72,7 +72,7 @@ function faultWords(fault: NodeFault, node: string): Words {
     case "other-ring-key":
       return [
         `node ${node} has a different ring key than ${fault.self}, so each discards the other's datagrams`,
-        "Copy ring.key from a node that has quorum to the node that is left out, and restart the agent there.",
+        "Copy ring.key from a node that has quorum to the node that is left out, and restart the agent there. If that node was restored from a backup, copy cluster.toml too.",
       ]
     case "does-not-hear":
       return [`node ${node} is up, but does not hear ${fault.self}`, oneWayAdvice(node, fault.self)]

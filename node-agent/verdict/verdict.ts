@@ -69,7 +69,7 @@ const ageMax = 5_000
 const holdAdvice: Readonly<Record<StartHold["kind"], Advice>> = {
   "other-machine": remedy`If this machine is a copy, stop its agent. If the node has moved here permanently: ${command("quorumbeat node adopt --yes")}`,
   "no-ring-address":
-    "If this machine is a copy, stop its agent. Otherwise bring up one of the addresses; the agent then continues.",
+    "If this machine is a copy, stop its agent. If its cluster.toml is outdated, copy that from another node and restart the agent. Otherwise bring up one of the addresses; the agent then continues.",
 }
 
 export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdict {
@@ -93,6 +93,11 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
     const fault = { text: holdText(status.start_hold), ...fixOf(holdAdvice[status.start_hold.kind]) }
     return noRights(fault)
   }
+  if (seemsRemoved(status))
+    return noRights({
+      text: `the witness refuses ${from.node}: unknown-key, and the rest of the cluster does not answer`,
+      ...removedAdvice,
+    })
   if (status.membership !== "operational") {
     const text = `membership is ${status.membership}`
     return noRights({ text, fix: undefined }, ...faultsIn(answer, from))
@@ -116,6 +121,17 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
   const kind = reasonsOf(found).length === 0 ? "healthy" : "degraded"
   const state = found.not_running.length > 0 ? "service-down" : kind
   return { kind, state, ...found, next_failure: withLinkDoubts(nextFailureOf(status, found), answer) }
+}
+
+const removedAdvice = remedy`This node was probably removed. Run ${command("quorumbeat status")} on a node that runs the services. If that does not list this node, uninstall Quorumbeat here.`
+
+/** All other faults of such a node follow from its removal, and their advice would mislead. */
+function seemsRemoved({ witness, rights, sites, peers, node }: StatusAnswer["status"]): boolean {
+  if (witness.reason !== "refused:unknown-key" || peers.length === 0) return false
+  if (!rights.voice.held) return peers.every(({ state }) => state === "down")
+  const isCutOff =
+    sites.length > 1 && sites.every(({ name, state }) => name === node.site || state === "silent")
+  return isCutOff && !rights.mandates.some(({ held }) => held)
 }
 
 function quorumAdvice(quorum: StatusAnswer["status"]["rights"]["voice"]): string {

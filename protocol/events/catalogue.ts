@@ -350,6 +350,10 @@ export const catalogue = catalogueOf({
     sentence: (version, checksum) => `configuration ${version} is active (${checksum})`,
   }),
   "node-removed": noted("node", "was removed from the configuration", { severity: "critical" }),
+  "removed-node-returned": happens("warning", "node", "hears a machine that was removed from the cluster", {
+    advice:
+      "Uninstall Quorumbeat on that machine, and check that it runs no service. If you cannot reach it, run `quorumbeat key rotate`.",
+  }),
   "operator-command": noted("cluster", "was given a command", { history: "omit" }),
 
   // The witness and its notifications.

@@ -30,7 +30,7 @@ const corosyncPages = ["proxmox-page", "pcs-page", "qnetd-changes", "forced-quor
 
 const cutOvers = ["from-keepalived", "from-pacemaker"]
 
-const firstYear = ["routine-page", "plain-reboot"]
+const firstYear = ["lifecycle-page", "routine-page", "plain-reboot"]
 
 const withContainers = [
   ...firstYear,
@@ -198,6 +198,7 @@ export const needs: readonly Need[] = [
     package: "postgresql-15",
     tests: [
       "service-add",
+      "lifecycle-page",
       "plain-reboot",
       "adding-sites",
       "chaos",

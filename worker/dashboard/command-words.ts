@@ -22,6 +22,7 @@ const phrases: Readonly<Record<string, (subject: string, target: string) => stri
   "witness-accept": () => "trust the current witness",
   "quorum-force": (off) => `force quorum without ${off}`,
   "witness-reclaim": () => "reclaim this node's key at the witness",
+  "cluster-end": () => "end the cluster, and keep its services running",
   "machine-adopt": () => "bind this node to this machine",
 }
 

@@ -23,6 +23,7 @@ import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { noteConfiguration } from "../config/apply.ts"
 import { makeSteps } from "../config/apply-steps.ts"
+import { endCluster } from "../config/end-cluster.ts"
 import { awaitQuorum, awaitStatus, freshStatus } from "../config/ordering.ts"
 import { nameSitesBehind } from "../config/other-sites.ts"
 import { failoverChanges } from "../config/preview/next-failure.ts"
@@ -47,17 +48,25 @@ export const removeNode = action({
 move first, and then its agent stops. Tie-breakers, votes, fence devices and the \`nodes\` of services are adjusted.
 
 If NODE is down and may still run a service, make sure that its machine is off, and add --is-off. The command can be
-interrupted and repeated, and changes nothing if the cluster has no such node.`,
+interrupted and repeated, and changes nothing if the cluster has no such node.
+
+Removing the last node with --keep-services ends the cluster. It is deleted at the witness, and the agent exits
+without stopping anything.`,
   changes: true,
   words: ["NODE"],
   options: {
     "is-off": { about: "confirm that the machine is off, like `quorumbeat fence confirm`" },
+    "keep-services": { about: "for the last node: end the cluster, and leave its services running" },
     ...confirmation,
     ...agentOption,
   },
   examples: ["node remove a3", "node remove a3 --yes --is-off"],
   run: ({ words: [name], values }) =>
-    remove(name, { runtimeDirectory: values["runtime-dir"], yes: values.yes, isOff: values["is-off"] }),
+    (values["keep-services"] ? endCluster : remove)(name, {
+      runtimeDirectory: values["runtime-dir"],
+      yes: values.yes,
+      isOff: values["is-off"],
+    }),
 })
 
 interface RemoveOptions {
@@ -125,7 +134,9 @@ async function removeAtItsSite(file: File, node: NodeConfig, asked: RemoveOption
 function refuseHere({ nodes }: ClusterConfig, node: NodeConfig, self: NodeConfig): void {
   const others = nodes.filter(({ id, site }) => site === node.site && id !== node.id).map(({ name }) => name)
   if (nodes.length === 1)
-    throw usageFailure(`${node.name} is the only node: to end the cluster, stop and disable its agent`)
+    throw usageFailure(
+      `${node.name} is the only node: to end the cluster and leave its services running, add --keep-services`,
+    )
   if (others.length === 0)
     throw usageFailure(
       `${node.name} is the only node of site ${node.site}: remove the site with quorumbeat config apply FILE`,
@@ -323,7 +334,8 @@ function lastWords(
     `${name} is no longer a node of cluster ${cluster}. On its machine, run:\n`,
     "  systemctl disable --now quorumbeat",
     ...(services.some(({ resources }) => unitNames(resources).length > 0) ? [`  ${guardRemoval}`] : []),
-    "  rm -r /etc/quorumbeat/* /var/lib/quorumbeat/*\n",
+    "  rm -r /etc/quorumbeat/* /var/lib/quorumbeat/*",
+    "  nft delete table inet quorumbeat-left 2>/dev/null || true\n",
     ...(own.length === 0
       ? []
       : [`Until then it starts ${own.join(", ")} at boot, because clones need no quorum.`]),

@@ -45,7 +45,15 @@ export async function leaveOldWitness(
 ): Promise<void> {
   // With the same key, it is probably the same witness under another URL.
   if (isSameUrl(old.url, current.url) || keys.includes(old.publicKey)) return
-  const { cluster } = current
+  await deleteAtOldWitness(old, current.cluster, configFile)
+}
+
+/** Only warns if that fails. */
+export async function deleteAtOldWitness(
+  old: NonNullable<ClusterConfig["witness"]>,
+  cluster: string,
+  configFile: string,
+): Promise<void> {
   const file = nodeFile(configFile)
   const isOld = (each: SavedWitness): boolean => each.cluster === cluster && isSameUrl(each.url, old.url)
   const saved = readSaved(file).find(isOld)

@@ -68,6 +68,8 @@ type ServiceEvent = Exclude<
       | "health-sampled"
       | "file-compared"
       | "hold-changed"
+      | "removed-node-heard"
+      | "removal-notified"
       | "question-answered"
       | "ring-keys-changed"
       | "ring-keys-failed"

@@ -1,5 +1,6 @@
 /** The life of the control process: its socket to the real-time process, its signals and its exit. */
 import { Socket } from "node:net"
+import { setTimeout as sleep } from "node:timers/promises"
 import { ActiveConfiguration } from "./active-configuration.ts"
 import { Control } from "./control.ts"
 import { watchFirewall } from "./firewall/watch.ts"
@@ -7,6 +8,9 @@ import { LineReader } from "./line-reader.ts"
 import type { FromControl, ToControl } from "./messages.ts"
 import { takeNormalPriority } from "./normal-limits.ts"
 import { UrgentFirst } from "./services/urgent-first.ts"
+
+/** Time in ms to answer the command that ends the cluster. */
+const answerTime = 50
 
 /** Runs until the socket on `descriptor` closes, then stops the services and exits. */
 export function runControl(descriptor: number): void {
@@ -19,16 +23,20 @@ export function runControl(descriptor: number): void {
     if (socket.writable) socket.write(`${JSON.stringify(message)}\n`)
   }
   let control: Control | undefined
+  let keepsServices = false
   const inbox = new UrgentFirst((message) => {
     if (message.kind === "setup") {
       control = new Control(message.setup, new ActiveConfiguration(message.setup), send)
       void control.connect().then(() => watchFirewall((event) => send({ kind: "event", event })))
-    } else control?.received(message)
+    } else if (message.kind === "keep-services") keepsServices = true
+    else control?.received(message)
   })
   const reader = new LineReader<ToControl>((message) => inbox.push(message))
   socket.on("data", (chunk: Buffer) => reader.push(chunk))
   const closed = new Promise<void>((resolve) => {
     for (const event of ["end", "close", "error"]) socket.on(event, () => resolve())
   }).then(() => inbox.flush())
-  void closed.then(() => control?.shutDown()).then(() => process.exit(0))
+  void closed
+    .then(() => (keepsServices ? sleep(answerTime) : control?.shutDown()))
+    .then(() => process.exit(0))
 }

@@ -1,6 +1,6 @@
 /**
  * The peers that may send over one link, identified by their configured addresses (SPEC LN9). A datagram from
- * any other address costs only a comparison, because it is not decrypted.
+ * any other address is not decrypted, unless it may be the hello of a removed node (LC30).
  *
  * On a link within a site each peer also gets a dedicated socket (`peer-socket.ts`). The time spent on
  * rejected datagrams is limited per source (`intake.ts`, SPEC LN11). Between sites all sources use the link's
@@ -32,6 +32,7 @@ export interface SourcesOptions extends UdpOptions {
   readonly floods: Floods
   /** Sets the filter of the link's common socket. */
   readonly filter: (program: FilterProgram | undefined) => void
+  readonly reply: (to: UdpAddress, bytes: Uint8Array) => void
 }
 
 export interface ForeignSender {
@@ -109,7 +110,10 @@ export class Sources {
     if (source !== undefined) return this.#receivedFrom(source, bytes)
     this.foreign += 1
     if (!this.#unknownSources.admits(bytes)) return
-    this.#unknownSources.refused(0)
+    const from = performance.now()
+    const reply = this.#options.answerForeign?.(bytes, address)
+    if (reply !== undefined) this.#options.reply({ host: address, port }, reply)
+    this.#unknownSources.refused(performance.now() - from)
     this.#noteForeign(bytes, address, port)
   }
 

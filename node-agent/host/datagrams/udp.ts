@@ -28,6 +28,8 @@ export interface UdpOptions {
   readonly now: () => AdjustedInstant
   /** Returns whether the datagram was accepted. If not, its source is charged for the time. */
   readonly received: (link: LinkId, bytes: Uint8Array) => boolean
+  /** Returns the reply to a datagram from an address that no peer has, if it deserves one. */
+  readonly answerForeign?: (bytes: Uint8Array, host: string) => Uint8Array | undefined
   readonly log: (level: LogLevel, event: string, fields: LogFields) => void
 }
 
@@ -177,6 +179,7 @@ export class Udp {
       ownInterface,
       floods: this.#floods,
       filter: (program) => socket.filter(program),
+      reply: (to, bytes) => socket.send(to, bytes),
     })
     const socket: LinkSocket = new LinkSocket({
       ...this.#options,

@@ -85,10 +85,21 @@ export function restoreMark(native: Native, holder: Holder, address: string): vo
   ask(native, newAddress, flags, holder.on, { address, prefix: holder.prefix }, marked(address, holder))
 }
 
-function marked(address: string, { hasRoute }: Pick<Holder, "hasRoute">): readonly Uint8Array[] {
+/** Makes the address an ordinary one, without interrupting it. Throws `NativeFailure`. */
+export function removeMark(native: Native, { on, prefix, hasRoute }: Holder, address: string): void {
+  const flags = requestFlag | acknowledgeFlag | replaceFlag
+  // For IPv6, the kernel ignores a metric of 0.
+  ask(native, newAddress, flags, on, { address, prefix }, marked(address, { hasRoute }, markMetric - 1))
+}
+
+function marked(
+  address: string,
+  { hasRoute }: Pick<Holder, "hasRoute">,
+  metric = markMetric,
+): readonly Uint8Array[] {
   return [
     numberAttribute(flagsAttribute, noDuplicateCheck | (hasRoute ? 0 : noPrefixRoute)),
-    numberAttribute(metricAttribute, markMetric),
+    numberAttribute(metricAttribute, metric),
     ...(address.includes(":") ? [attribute(lifetimesAttribute, notPreferred)] : []),
   ]
 }

@@ -13,6 +13,10 @@ import { addressesIn, type IpResource as IpConfig } from "./description.ts"
 
 export const ipDriver: Driver<IpConfig> = {
   create: (config, context) => new Addresses(config, context),
+  async leaveRunning(config) {
+    const addresses = addressesIn(config).map(({ address, prefix }) => `${address}/${prefix}`)
+    return `add ${addresses.join(", ")} to this machine's network configuration`
+  },
   async checkMachine(config) {
     const problems = await Promise.all(addressesIn(config).map(ipProblems))
     return { problems: [...new Set(problems.flat())], warnings: [] }

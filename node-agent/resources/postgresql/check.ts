@@ -68,7 +68,7 @@ export function checkInstallation(
 }
 
 /** This machine is the node that has its name, or else one of its addresses. */
-function networkOf(service: CloneConfig, cluster: ClusterConfig): ServerNetwork {
+export function networkOf(service: CloneConfig, cluster: ClusterConfig): ServerNetwork {
   const nodes = cluster.nodes.filter(({ id }) => service.nodes.includes(id))
   const self =
     nodes.find(({ name }) => name === hostname().split(".")[0]) ??

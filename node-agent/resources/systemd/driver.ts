@@ -47,6 +47,7 @@ import { linesOf, listed, type Systemctl, systemctl, systemctlPath, type Unit } 
 
 export const systemdDriver: Driver<SystemdConfig> = {
   create: (config, context) => new SystemdResource(config, context),
+  leaveRunning: async ({ unit }) => `systemctl enable ${unit}`,
   async checkMachine(config, _service, { services, clones = [] }) {
     if (!canRun(systemctlPath)) return { problems: [`${systemctlPath} cannot be run`], warnings: [] }
     return await checkUnit(

@@ -159,7 +159,7 @@ export const witness: Readonly<
   },
   "no-pin": {
     means: "The node lost its record and no longer knows which witness the cluster trusts.",
-    advice: accept,
+    advice: `The node learns that as soon as it joins the others of its site. Only if none of them has its state.json any more, run \`quorumbeat witness accept\`. ${ifAbsent}`,
   },
   "other-object": {
     means: "The witness that answers is not the one that the cluster knows.",
@@ -179,8 +179,8 @@ export const refusals = {
     advice: register,
   },
   "unknown-key": {
-    means: "The witness does not know the key of this node.",
-    advice: `If the node was removed from the cluster, stop its agent. Otherwise: ${register}`,
+    means: "The witness does not know the key of this node. Usually the node was removed.",
+    advice: `Check that the status of the other nodes still lists this one. Only then: ${register}`,
   },
   "signature-invalid": {
     means: "This node signs with a key other than the one registered for it.",

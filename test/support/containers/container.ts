@@ -1,6 +1,6 @@
 /** A machine with systemd as its first process, and its own disk, network and control group. */
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from "node:child_process"
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { basename, dirname, join } from "node:path"
 import { Child } from "../cluster/child.ts"
 import { waitFor } from "../cluster/waiting.ts"
@@ -47,9 +47,15 @@ export class Container {
     this.#around = around
     this.#folder = join(around.directory, name)
     this.#groups = hierarchies.map((root) => join(root, `${basename(around.directory)}-${name}`))
-    for (const part of ["disk/etc", "work", "root"]) mkdirSync(join(this.#folder, part), { recursive: true })
-    writeFileSync(join(this.#folder, "disk/etc/hostname"), `${name}\n`)
+    this.replaceDisk()
     around.network.add(name, [`${address}/24`])
+  }
+
+  /** The machine must be off. It then boots as the image is. */
+  replaceDisk(): void {
+    rmSync(this.#folder, { recursive: true, force: true })
+    for (const part of ["disk/etc", "work", "root"]) mkdirSync(join(this.#folder, part), { recursive: true })
+    writeFileSync(join(this.#folder, "disk/etc/hostname"), `${this.name}\n`)
   }
 
   get isOn(): boolean {

@@ -49,7 +49,7 @@ const commandSchema = v.variant("kind", [
     destroyed: v.optional(v.array(v.pipe(name, v.transform(siteId)))),
     stopsServices: v.optional(v.boolean()),
   }),
-  v.object({ kind: v.picklist(["witness-accept", "witness-reclaim", "machine-adopt"]) }),
+  v.object({ kind: v.picklist(["witness-accept", "witness-reclaim", "machine-adopt", "cluster-end"]) }),
   v.object({
     kind: v.literal("quorum-force"),
     off: v.pipe(

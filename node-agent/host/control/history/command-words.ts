@@ -21,6 +21,7 @@ export function commandWords(command: OperatorCommand, config: ClusterConfig): s
     case "witness-accept":
     case "witness-reclaim":
     case "machine-adopt":
+    case "cluster-end":
       return command.kind
     case "quorum-force":
       return command.isTrial === true ? undefined : `${command.kind} ${command.off.map(nameOf).join(",")}`

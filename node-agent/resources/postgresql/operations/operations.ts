@@ -12,6 +12,8 @@ import { withoutAgentSettings } from "../agent-settings.ts"
 import type { Instance } from "../instance.ts"
 import { asOwner, editOwned } from "../owner.ts"
 import { isReplica, problemsOf } from "../primary/promotion.ts"
+import { literal } from "../session.ts"
+import { dropStatement } from "../slots/listing.ts"
 import { isAgentSlot } from "../slots/names.ts"
 import { primaryLimits } from "../standby/recovery-settings.ts"
 import { until } from "../until.ts"
@@ -137,14 +139,36 @@ export class PostgresqlOperations implements Operations {
           asOwner(owner, ["rm", "-r", "--", ...slots]),
           signal,
         )
-      editOwned(owner, instance.settingsFile, (text) =>
-        asOperators(withoutAgentSettings(text, instance.options.config.settings)),
-      )
-      setUntilRestart(instance, {})
-      instance.removeReplicaMark()
+      makeOrdinary(instance)
       return startAdvice(instance)
     })
   }
+}
+
+/** Makes a running primary an ordinary server without a restart, once no agent manages it. */
+export async function releaseRunning(instance: Instance): Promise<string> {
+  if (await isReplica(instance)) throw new Error("the server is not a primary")
+  // The agent may have given the addresses on the command line, which the next start will lack.
+  const [[addresses] = []] = await instance.query(
+    "SELECT setting FROM pg_settings WHERE name = 'listen_addresses' AND source = 'command line'",
+  )
+  if (addresses !== undefined)
+    await instance.query(`ALTER SYSTEM SET listen_addresses = ${literal(addresses)}`)
+  makeOrdinary(instance)
+  await instance.query("SELECT pg_reload_conf()")
+  for (const slot of instance.slots.filter(isAgentSlot)) await instance.query(dropStatement(slot))
+  const { configuration } = instance.installation
+  return configuration === undefined
+    ? "enable the server's systemd unit"
+    : `write auto to ${dirname(configuration)}/start.conf`
+}
+
+function makeOrdinary(instance: Instance): void {
+  editOwned(instance.owner, instance.settingsFile, (text) =>
+    asOperators(withoutAgentSettings(text, instance.options.config.settings)),
+  )
+  setUntilRestart(instance, {})
+  instance.removeReplicaMark()
 }
 
 function startAdvice({ installation: { configuration, version, program }, data, owner }: Instance): string {

@@ -172,3 +172,27 @@ test("a remedy lists the commands in its sentence", () => {
     commands,
   })
 })
+
+describe("a node that is alone", () => {
+  function adviceWith(
+    witness: Partial<NodeStatus["witness"]>,
+    peer: Partial<NodeStatus["peers"][number]> = {},
+  ) {
+    const status = statusOf(nodeInView(configOf("1x2"), [1]), at(1200))
+    const peers = status.peers.map((each) => ({ ...each, state: "down" as const, ...peer }))
+    const { faults } = judged({ ...status, peers, witness: { ...status.witness, ...witness } })
+    return faults.flatMap(({ fix }) => fix ?? [])
+  }
+
+  test("gets one piece of advice if the witness has forgotten its key", () => {
+    expect(adviceWith({ reason: "refused:unknown-key" })).toEqual([
+      expect.stringContaining("probably removed"),
+    ])
+  })
+
+  test("after a restore with an old ring key is told to copy both files, and not to accept the witness", () => {
+    const advice = adviceWith({ state: "quarantined", reason: "no-pin" }, { other_ring_key: true }).join()
+    expect(advice).toMatch(/ring\.key.*cluster\.toml/)
+    expect(advice).not.toContain("witness accept")
+  })
+})
