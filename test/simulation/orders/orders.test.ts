@@ -164,6 +164,36 @@ test("[OR7] beside an older coordinator, orders reach the other site, and mainte
   expect(statusAt(world, 3).maintenance).toBe(false)
 })
 
+test("[OR7] a site follows the stops of an older holder", () => {
+  const world = new Operated(calmConfigOf("2x1"))
+  world.host(1).versions = { min: 2, max: 4 }
+  world.up().cut(1, "@witness")
+  for (const command of [stop, start, stop]) {
+    world.give(1, command)
+    world.run(3_000)
+    expect(listed(world, 2)).toHaveLength(command === stop ? 1 : 0)
+  }
+  world.powerOff(1)
+  expect(world.keepsOff(2)).toBeUndefined()
+})
+
+test("[OR4] a site that has missed a key rotation takes over only after `witness accept`", () => {
+  const world = up("2x1")
+  world.powerOff(2)
+  world.run(15_000)
+  world.give(1, { kind: "key-rotate" })
+  world.give(1, { kind: "key-leave-out", node: nodeId(2) })
+  world.run(30_000)
+  world.give(1, stop)
+  world.powerOff(1)
+  world.start(2)
+  world.run(90_000)
+  expect(world.starts).toEqual([])
+  expect(statusAt(world, 2).witness.memo_refused).toBe(true)
+  world.give(2, { kind: "witness-accept" })
+  expect(world.runs()).toBe(true)
+})
+
 const seeds = Array.from(
   { length: Number(process.env.SEEDS ?? 1) },
   (_, index) => Number(process.env.FIRST ?? 1) + index,

@@ -14,7 +14,12 @@ import { ringVersion } from "../../ring/token.ts"
 import { keeping } from "../../step/derived.ts"
 import { asciiJson } from "../../step/json.ts"
 import { newestOrders, type Order, ordersDigest, ordersOf } from "../../step/orders/list.ts"
-import { type OrdersSummary, type PeerOrders, updateOrders } from "../../step/orders/state.ts"
+import {
+  hasUnreadOrders,
+  type OrdersSummary,
+  type PeerOrders,
+  updateOrders,
+} from "../../step/orders/state.ts"
 import { log, nameOf, withEntry, withoutEntry } from "../../step/step.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { learnOrders } from "./learning.ts"
@@ -194,10 +199,13 @@ function ordersIn(envelopes: NonNullable<Reply["orders"]>): readonly Order[] {
   return envelopes.flatMap(({ text }) => (text === "" ? [] : JSON.parse(text)))
 }
 
-/** Each post offers the orders until a reply shows them. Only a quorum replaces what it cannot open. */
+/** Each post offers the orders until a reply shows them. Only a holder replaces what it cannot open. */
 export function ordersToPost(node: ServiceState): Pick<Summary, "orders"> {
   const { digest, atWitness } = node.orders
-  if (digest === "" || digest === atWitness?.digest) return {}
-  if (atWitness?.isRead === false && node.view?.wasQuorate !== true) return {}
-  return { orders: { base: atWitness?.base ?? 0, text: asciiJson(ordersOf(node)) } }
+  const holds =
+    node.sites.size === 0 || [...node.tickets.values()].some(({ gainedAt }) => gainedAt !== undefined)
+  const isDue = hasUnreadOrders(node)
+    ? holds && node.view?.wasQuorate
+    : digest !== "" && digest !== atWitness?.digest
+  return isDue ? { orders: { base: atWitness?.base ?? 0, text: asciiJson(ordersOf(node)) } } : {}
 }

@@ -5,7 +5,14 @@ import { agreeOn } from "../../quorum/view.ts"
 import { postSoon } from "../../quorum/witness-state.ts"
 import { applyOrdered, isRepeated, type Ordering } from "../../replicated/apply.ts"
 import type { Message } from "../../replicated/messages.ts"
-import { isObsolete, type Setting, settingsIn, settingsOf, withOrders } from "../../replicated/settings.ts"
+import {
+  isObsolete,
+  type Setting,
+  settingsIn,
+  settingsOf,
+  standingOrders,
+  withOrders,
+} from "../../replicated/settings.ts"
 import type { OrderedState } from "../../replicated/state.ts"
 import { markOf } from "../../ring/marks.ts"
 import {
@@ -19,6 +26,7 @@ import {
 import { updateOrders } from "../../step/orders/state.ts"
 import { persist } from "../../step/step.ts"
 import { isCoordinator } from "../../ticket/reports/sites.ts"
+import type { RemoteSite } from "../../ticket/state.ts"
 import { isForeignTicket } from "../../ticket/votes.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 
@@ -133,4 +141,18 @@ export function isOverridden(
   return settings.some((each) =>
     rivals.some((rival) => orderKey(rival) === orderKey(each) && rival.value !== each.value),
   )
+}
+
+/** Follows the stops that a holder with only older agents reports, so that they outlast its upgrade. */
+export function adoptOlderStops(step: ServiceStep, held: RemoteSite["held"]): void {
+  const { node } = step
+  for (const { name: subject, mode } of node.config.services) {
+    const state = held?.get(subject)
+    if (state === undefined || state === "maintenance" || mode === "manual") continue
+    const stop = standingOrders(node).find((each) => each.subject === subject && each.value === "stopped")
+    // A stop with a user was given to a newer agent, and the holder has only missed it.
+    if (state === "stopped" ? stop !== undefined : stop?.by !== "") continue
+    const setting = { kind: "wanted", subject, value: state === "stopped" ? state : "running" } as const
+    learnOrders(step, [{ ...setting, ...stampFor(node, [setting]) }])
+  }
 }

@@ -126,6 +126,8 @@ export function consequencesOf(
   node: ServiceState,
   command: OperatorCommand,
   now: Instant,
+  /** The service for whose move the ticket moves. That move starts it at the other site. */
+  moved?: ServiceName,
 ): readonly string[] {
   if (command.kind === "service-stop") return stoppedWith(node, command.service)
   if (command.kind === "service-move") {
@@ -142,6 +144,7 @@ export function consequencesOf(
     const waiting = names === "" ? [] : [`${names} will wait there, because no node that may run it is up`]
     const idle = notTakenOver(node, command.ticket, command.to, now)
       .filter(({ name, cause }) => !stranded.includes(name) && cause !== "no-fencing")
+      .filter(({ name, cause }) => name !== moved || cause !== "manual")
       .map(({ name, reason }) => `${name} will not start there: ${reason}`)
     return [...waiting, ...idle]
   }

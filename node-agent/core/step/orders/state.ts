@@ -54,3 +54,16 @@ export function awaitsOrders({ orders }: StepState): boolean {
   for (const { isAwaited } of orders.peers.values()) if (isAwaited) return true
   return false
 }
+
+/** The witness has orders that this node cannot open, usually because it has missed a ring key rotation. */
+export function hasUnreadOrders({ orders }: StepState): boolean {
+  return orders.atWitness?.isRead === false
+}
+
+/** `quorumbeat witness accept`: the node does without those orders. Returns whether there were any. */
+export function discardUnreadOrders(node: StepState): boolean {
+  const { atWitness } = node.orders
+  if (atWitness?.isRead !== false) return false
+  updateOrders(node, { atWitness: { ...atWitness, isRead: true } })
+  return true
+}
