@@ -247,7 +247,7 @@ function witnessFaults({ witness, peers, node }: Status, from: Viewpoint): reado
     ...(witness.memo_refused
       ? [
           problem(
-            `${from.node} cannot open its site's memo, so it does not use the witness's vote`,
+            `${from.node} cannot open what other nodes left at the witness, so it does not use the witness's vote`,
             command("quorumbeat explain witness-memo-refused"),
           ),
         ]

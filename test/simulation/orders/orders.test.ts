@@ -182,10 +182,13 @@ test("[OR4] a site that has missed a key rotation takes over only after `witness
   world.powerOff(2)
   world.run(15_000)
   world.give(1, { kind: "key-rotate" })
+  world.run(1_000)
   world.give(1, { kind: "key-leave-out", node: nodeId(2) })
   world.run(30_000)
   world.give(1, stop)
   world.powerOff(1)
+  // The world would copy the new key to a node that starts.
+  world.ringKeys.prepare = () => undefined
   world.start(2)
   world.run(90_000)
   expect(world.starts).toEqual([])
