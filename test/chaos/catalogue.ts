@@ -22,6 +22,7 @@ import { takeoverFaults } from "./faults/takeover.ts"
 import { witnessFaults } from "./faults/witness.ts"
 import { changes } from "./operator/changes.ts"
 import { commands } from "./operator/commands.ts"
+import { emergency } from "./operator/emergency.ts"
 import { address } from "./services/address.ts"
 import { commandDaemon, ocfDaemon, systemdDaemon } from "./services/daemons.ts"
 import { database } from "./services/database.ts"
@@ -61,6 +62,7 @@ export const steps: readonly Step[] = [
   ...fenceFaults,
   ...commands,
   ...changes,
+  emergency,
 ]
 
 export const checks: readonly CheckOf[] = [

@@ -40,6 +40,11 @@ export const fixedCourses: Readonly<Record<string, Course>> = {
       ["reboot-all"],
     ].map((steps, round) => ({ turns: steps.map((step) => ({ step, seed: round + 1, pause: 12_000 })) })),
   },
+  emergency: {
+    layout: "2x2",
+    services: ["address", "command"],
+    rounds: inTurn("force", "site-power", "force"),
+  },
   imported: {
     layout: "pair",
     services: ["keepalived", "pacemaker"],

@@ -46,6 +46,7 @@ async function runRound(scene: Scene, { turns, haste }: Round, all: readonly Che
     }
     for (const { after } of all) await after?.(action)
     await sleep(pause)
+    if (action.endsRound === true) break
   }
   for (const { beforeRepair } of all) await beforeRepair?.()
   scene.say("everything is repaired")

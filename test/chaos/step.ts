@@ -25,6 +25,8 @@ export interface Action {
   readonly isHidden?: boolean
   /** Every machine has booted anew when it returns. */
   readonly resetsAll?: boolean
+  /** No further step is taken before the repair. */
+  readonly endsRound?: boolean
   readonly run: () => unknown
   /** Runs at the end of the round, after `Cluster.heal` has undone the faults that it knows. */
   readonly undo?: () => unknown

@@ -4,6 +4,7 @@ import type { Instant, NodeId, WallTime } from "../../../protocol/units.ts"
 import { isForced } from "../quorum/force/rules.ts"
 import type { ServiceState } from "../service/state.ts"
 import { nameOf } from "../step/step.ts"
+import { isPresentElsewhere } from "../ticket/in-sync-sites.ts"
 import { refusalOf, silentNodes } from "./command.ts"
 
 export interface ForceStatus {
@@ -24,7 +25,7 @@ export interface ForceStatus {
 export function forceStatus(node: ServiceState, now: Instant): ForceStatus {
   const names = (ids: readonly NodeId[]) => ids.map((id) => nameOf(node, id))
   const { force } = node.forced ?? {}
-  const anchor = force?.anchor ?? node.witness.forcedBy
+  const anchor = force?.anchor ?? reportedAnchor(node)
   const here = isForced(node)
   const details = force && { off: names(force.off), at_ms: force.at }
   const off = here ? [] : silentNodes(node, now)
@@ -32,4 +33,11 @@ export function forceStatus(node: ServiceState, now: Instant): ForceStatus {
     ...(anchor !== undefined && { forced: { node: nameOf(node, anchor), here, ...details } }),
     ...(off.length > 0 && refusalOf(node, off, now) === undefined && { forceable: names(off) }),
   }
+}
+
+/** Only the coordinator has a recent reply, and an anchor that is heard would send notices. */
+function reportedAnchor(node: ServiceState): NodeId | undefined {
+  const { forcedBy } = node.witness
+  if (forcedBy === undefined || node.view?.coordinator !== node.self.id) return undefined
+  return isPresentElsewhere(node, forcedBy) ? undefined : forcedBy
 }

@@ -167,15 +167,24 @@ export class EmergencyRun {
     const { world } = this
     const { reach, shape, isFalse } = this.#emergency
     const isHeard = reach === "all" || reach === "nodes"
+    if (isFalse) {
+      // The path returns in one direction first, so the forced side does not learn that it is refuted.
+      for (const id of this.survivors) for (const other of this.others) world.cuts.delete(`${id}>${other}`)
+      world.run(3_000)
+    }
     this.#cutOff(reach)
     if (isHeard) this.#endOverlap()
     else if (this.#isForced() && (reach === "nobody" || !shapes[shape].needsWitness)) this.#allowOverlap()
     const delay = () => (draw(this.#random) < 0.5 ? 0 : 4_000 * draw(this.#random))
     world.after(delay() + (this.#emergency.isWitnessLast ? 6_000 : 0), () => {
       world.witnessUp = true
+      // The others get there first.
+      if (reach !== "witness" || !this.#emergency.isWitnessLast) return
+      this.#cutOff("nobody")
+      world.after(400, () => this.#cutOff(reach))
     })
     if (!isFalse) for (const id of this.others) world.after(delay(), () => world.start(id))
-    world.run(isHeard ? 10_000 : 10_000 + 50_000 * draw(this.#random))
+    world.run(isHeard ? 11_000 : 11_000 + 50_000 * draw(this.#random))
     world.heal()
     this.#endOverlap()
   }
