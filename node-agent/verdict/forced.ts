@@ -15,6 +15,7 @@ export function forceWarning(
     `If one of them is running, services run twice until it reaches ${node.name}. It then continues, and what was written here is given up.`,
     `If they start while they cannot reach ${node.name}, services may also run twice, until they reach it and yield.`,
     `To prevent that, repair the network to ${node.name} before you power them on, or keep their agents stopped until it works.`,
+    `${node.name} may have missed orders and configuration changes. A service that was stopped while it was away starts again.`,
     ...(older.length > 0
       ? [
           `Agents before 0.4.0 do not wait for a forced node. Upgrade these before they start: ${older.join(", ")}.`,
@@ -30,14 +31,17 @@ export function forceWarning(
   ]
 }
 
-export function forcedFaults({ forced }: NodeStatus): readonly Problem[] {
+export function forcedFaults({ forced, services }: NodeStatus): readonly Problem[] {
   if (forced === undefined) return []
   const { node, here, off } = forced
   const text = `quorum is forced on ${node}${off === undefined ? "" : `, without ${off.join(", ")}`}`
   const fix = here
     ? `Bring the missing voters back. Repair the network to ${node} before you power a node on.`
     : `Repair the network to ${node}. The forced quorum ends when enough voters reach it.`
-  return [{ text, fix, critical: true }]
+  const isTwice = !here && services.some(({ state }) => state === "running")
+  return [
+    { text: isTwice ? `${text}, so the services here may be running twice` : text, fix, critical: true },
+  ]
 }
 
 /** Adds the command to the advice for a lost quorum or ticket, if it would be accepted. */

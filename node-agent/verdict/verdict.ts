@@ -110,16 +110,25 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
     const text = `this membership has no quorum, so nothing may run ${from.here}`
     return noRights({ text, ...fixOf(fix) }, ...faultsIn(answer, from))
   }
+  const isForced = status.forced?.here === true
   const found = {
     not_running: notRunning(status),
     faults: faultsIn(answer, from),
-    ...threatsIn(status, from),
+    // The forecast counts ordinary votes.
+    ...(isForced ? { threats: [], limits: [] } : threatsIn(status, from)),
     site_loss: siteLossProblems(status),
     standby_site: standbyLines(standbysIn(status, doubtBetweenSites(answer))),
     services,
   }
   const kind = reasonsOf(found).length === 0 ? "healthy" : "degraded"
   const state = found.not_running.length > 0 ? "service-down" : kind
+  if (isForced)
+    return {
+      kind,
+      state,
+      ...found,
+      next_failure: unknownBecause(`the forced quorum depends on ${status.forced?.node}`),
+    }
   return { kind, state, ...found, next_failure: withLinkDoubts(nextFailureOf(status, found), answer) }
 }
 
@@ -242,6 +251,8 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | u
   const { name, state, reason_code, failures, unable = [], awaited_sites, needs_decision } = service
   if (status.forced?.here === true && service.excluded?.some(({ code }) => code === "not-in-sync"))
     return remedy`Bring the other nodes back, or give up the writes that only they have: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
+  if (service.forked_on !== undefined)
+    return remedy`${service.forked_on} took writes under a forced quorum that ended early. Choose whose data to keep: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
   if (needs_decision === true)
     return remedy`Too many voters have lost their state to tell which node has all writes. ${decision(name)}`
   if (awaited_sites !== undefined) {

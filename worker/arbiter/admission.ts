@@ -10,7 +10,7 @@ import {
   type LeaseClaim,
   type RefusalReason,
 } from "../../protocol/witness/lease.ts"
-import type { NamedTag, Summary } from "../../protocol/witness/summaries.ts"
+import type { NamedTag, ReportedForce, Summary } from "../../protocol/witness/summaries.ts"
 import { mayBeStale, uncheckedNodelist } from "./partitions.ts"
 import {
   type ArbiterRules,
@@ -38,7 +38,8 @@ export interface Submission {
   readonly highest: readonly NamedTag[]
   readonly claims: readonly LeaseClaim[]
   /** As in the summary. */
-  readonly forced?: NodeId | undefined
+  readonly forced?: ReportedForce | undefined
+  readonly refutes?: string | undefined
   readonly members?: readonly NodeId[] | undefined
   /** Only from a Corosync node that adopts any version unchecked: the nodes that it reports (SPEC QD12). */
   readonly nodelist?: readonly NodeId[] | undefined
@@ -58,6 +59,7 @@ export function submissionOf(summary: Summary): Submission {
     highest,
     claims,
     forced: summary.forced,
+    refutes: summary.refutes,
     members: summary.view?.members,
     nodelist: uncheckedNodelist(summary),
   }
@@ -122,12 +124,19 @@ export function admit(state: ArbiterState, submissions: readonly Submission[]): 
 /** A node that may be a copy can announce a force, but not its end (SPEC FQ6.3). */
 function noteForce(
   state: ArbiterState,
-  { forced, members = [] }: Submission,
+  { forced, refutes, members = [] }: Submission,
   reason: RefusalReason | undefined,
 ): ArbiterState {
-  if (forced !== undefined)
-    return isNoted(reason) || reason === "node-runs-elsewhere" ? { ...state, forced } : state
-  return isNoted(reason) && members.some((id) => id === state.forced) ? { ...state, forced } : state
+  const { forced: known } = state
+  if (forced !== undefined) {
+    const isRefuted = known?.id === forced.id && known.refuted === true
+    return !isRefuted && (isNoted(reason) || reason === "node-runs-elsewhere") ? { ...state, forced } : state
+  }
+  if (known === undefined || !isNoted(reason)) return state
+  if (members.includes(known.anchor)) return { ...state, forced }
+  return refutes === known.id && known.refuted !== true
+    ? { ...state, forced: { ...known, refuted: true } }
+    : state
 }
 
 /** A rolled-back witness may have lost in-sync sets that are newer than its stored ones (SPEC RS26). */

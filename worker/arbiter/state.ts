@@ -15,6 +15,7 @@ import {
   quorumLease,
   ticketLease,
 } from "../../protocol/witness/lease.ts"
+import type { ReportedForce } from "../../protocol/witness/summaries.ts"
 import type { LeaseEntry } from "./lease-rules.ts"
 
 /** The part of the cluster's configuration that the arbiter needs. */
@@ -58,8 +59,8 @@ export interface ArbiterState {
   readonly lastDocuments: Readonly<Record<string, LastDocument>>
   /** The state comes from a backup and has not been confirmed, so every claim is refused (SPEC W23). */
   readonly isHeld?: boolean | undefined
-  /** The anchor of a forced quorum. Replies name it, and it decides no claim (SPEC FQ6.3). */
-  readonly forced?: NodeId | undefined
+  /** A forced quorum. Replies name it, and it decides no claim (SPEC FQ6.3). */
+  readonly forced?: ReportedForce | undefined
 }
 
 /** All configured leases, as a reply lists them. */

@@ -149,6 +149,8 @@ function refuseHere({ nodes }: ClusterConfig, node: NodeConfig, self: NodeConfig
 
 function refuseNow(config: ClusterConfig, node: NodeConfig, status: NodeStatus): void {
   const { rights, witness, peers } = status
+  if (status.forced !== undefined)
+    throw failure("the configuration cannot change while quorum is forced: see docs/emergency.md")
   if (!rights.voice.held)
     throw failure(
       `site ${node.site} has no quorum, so it cannot change its nodes: start its other nodes` +

@@ -27,6 +27,11 @@ type Notice = SiteMessage & { readonly kind: "force" }
 
 const noticeInterval = millis(250)
 
+/** In ms. A notice may wait this long, for example for ARP, and the force then seems younger than it is. */
+const delayMax = 3_000
+
+type Assertion = Omit<Force, "epoch" | "at">
+
 /** Called in each step. */
 export function tickForce(step: ServiceStep): void {
   const { node, now } = step
@@ -90,9 +95,9 @@ export function onNotice(step: ServiceStep, from: NodeId, { force, age }: Notice
 }
 
 /** The outcome of a force that this node does not obey, if it knows or decides one. */
-function outcomeOf(
+export function outcomeOf(
   step: ServiceStep,
-  { id, anchor, site, off }: Force,
+  { id, anchor, site, off }: Assertion,
   since: Instant,
 ): PastForce | undefined {
   const { node } = step
@@ -102,7 +107,7 @@ function outcomeOf(
   if (anchor === self.id) return { id, outcome: "lapsed" }
   const ranAllAlong = isForced(node)
     ? forced !== undefined && forced.since < since
-    : off.includes(self.id) && runningSince < since && actedAt !== undefined && actedAt > since
+    : off.includes(self.id) && runningSince < since && actedAt !== undefined && actedAt > since - delayMax
   if (!ranAllAlong) return undefined
   const refuted = { id, outcome: "refuted" } as const
   persist(step, { pastForce: refuted })
@@ -118,7 +123,7 @@ function mayYield(node: ServiceState, { site }: Force, since: Instant): boolean 
   return sharedTickets(node).every((state) => (holderHeard(node, state) ?? site) === site)
 }
 
-function reportOverlap(step: ServiceStep, { site, anchor, off }: Force, since: Instant): void {
+export function reportOverlap(step: ServiceStep, { site, anchor, off }: Assertion, since: Instant): void {
   const { node } = step
   if (!off.includes(node.self.id) || (node.actedAt ?? since) <= since || !step.above.isOwner(node)) return
   const detail = `${node.self.name} started services before it heard of ${nameOf(node, anchor)}, and now yields`

@@ -9,7 +9,7 @@ import { type LeaseAnswer, type LeaseClaim, quorumLease } from "../../../protoco
 import { enterGather } from "../ring/membership.ts"
 import { order } from "../ring/token.ts"
 import { log, markWrite, persist } from "../step/step.ts"
-import { isColdHalf, leapedEpoch, mayBeForcedElsewhere } from "./force/rules.ts"
+import { isColdHalf, leapedEpoch, mayBeForcedElsewhere, yieldsQuorumLease } from "./force/rules.ts"
 import { admitMemo, noteStoredMemo } from "./memo.ts"
 import { hasQuorum } from "./rights.ts"
 import type { QuorumState, QuorumStep, View } from "./state.ts"
@@ -34,7 +34,7 @@ export function storeQuorumEpoch(step: QuorumStep, voice: Epoch): number | undef
 export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseClaim | undefined {
   const { node, now } = step
   if (view.standing.kind !== "needs-witness") return undefined
-  if (isColdHalf(node) && mayBeForcedElsewhere(node, now)) return undefined
+  if (yieldsQuorumLease(node) || (isColdHalf(node) && mayBeForcedElsewhere(node, now))) return undefined
   if (view.memo.missing !== undefined && view.memo.missing.retryAt > now) return undefined
   const name = quorumLease(node.self.site)
   const seen = node.witness.watches.get(name)
@@ -79,7 +79,7 @@ export function onQuorumLease(
   const { node, now } = step
   const { view } = node
   if (view === undefined || sent.ring === undefined || !sameRing(sent.ring, view.ring)) return
-  if (isColdHalf(node) && node.forced === undefined && node.witness.forcedBy !== undefined) return
+  if (yieldsQuorumLease(node)) return
   if (!admitMemo(step, answer.memo)) return
   // An accepted object may repeat the number of an earlier grant that is announced already. Then only
   // the next view can announce the new one.

@@ -63,7 +63,13 @@ it("[FQ7] a node that ran all along continues, and the forced one rejoins", {
   cluster.connect("a2")
   await cluster.healthy(timeout)
   expect([await epochOn("a1"), await epochOn("a2")]).toEqual([epoch, undefined])
+  // The trace check expects a token above the forced one from now on.
+  await cluster.turnOff("a1")
+  await expect.poll(() => epochOn("a2"), { timeout }).toBeDefined()
+  await cluster.turnOn("a1")
+  await cluster.healthy(timeout)
   await expect.poll(alerts, { timeout }).toContain("forced-overlap")
+  expect(lab.takeViolations().filter((each) => !/^\[I[123]\]/.test(each))).toEqual([])
 })
 
 it("[FQ8] [FQ9] a force is shown, pages, lapses with a reboot, and ends by itself", {
@@ -83,7 +89,7 @@ it("[FQ8] [FQ9] a force is shown, pages, lapses with a reboot, and ends by itsel
   machine.start("pager", [process.execPath, "-e", pager, pages])
   await force("a2", "a1")
   const epoch = await epochOn("a2")
-  for (const display of ["status", "check", "doctor"])
+  for (const display of ["status", "check"])
     expect((await type("a2", display)).output, display).toContain("quorum is forced on a2, without a1")
   expect((await type("a2", "history")).output).toMatch(/root.*force.*a1/)
   await expect.poll(() => readFileSync(pages, "utf8"), { timeout }).toContain("quorum-forced")

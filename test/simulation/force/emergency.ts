@@ -112,7 +112,7 @@ export class EmergencyRun {
   fail(): void {
     const { world } = this
     const { isFalse, isBehind } = this.#emergency
-    if (isFalse || isBehind) this.#cutOff("nobody")
+    if (isFalse || isBehind) this.cutOff("nobody")
     if (isBehind) {
       world.run(8_000)
       world.powerOff(...this.others)
@@ -131,7 +131,7 @@ export class EmergencyRun {
   force(): void {
     const { world, anchor } = this
     const { isFalse, database } = this.#emergency
-    if (isFalse) this.#allowOverlap()
+    if (isFalse) this.allowOverlap()
     world.command(anchor, { kind: "quorum-force", off: this.others })
     const { result } = world.answers.at(-1) ?? {}
     this.#expect(result?.kind === "done", `refused: ${result?.message}`)
@@ -172,16 +172,16 @@ export class EmergencyRun {
       for (const id of this.survivors) for (const other of this.others) world.cuts.delete(`${id}>${other}`)
       world.run(3_000)
     }
-    this.#cutOff(reach)
+    this.cutOff(reach)
     if (isHeard) this.#endOverlap()
-    else if (this.#isForced() && (reach === "nobody" || !shapes[shape].needsWitness)) this.#allowOverlap()
+    else if (this.#isForced() && (reach === "nobody" || !shapes[shape].needsWitness)) this.allowOverlap()
     const delay = () => (draw(this.#random) < 0.5 ? 0 : 4_000 * draw(this.#random))
     world.after(delay() + (this.#emergency.isWitnessLast ? 6_000 : 0), () => {
       world.witnessUp = true
       // The others get there first.
       if (reach !== "witness" || !this.#emergency.isWitnessLast) return
-      this.#cutOff("nobody")
-      world.after(400, () => this.#cutOff(reach))
+      this.cutOff("nobody")
+      world.after(400, () => this.cutOff(reach))
     })
     if (!isFalse) for (const id of this.others) world.after(delay(), () => world.start(id))
     world.run(isHeard ? 11_000 : 11_000 + 50_000 * draw(this.#random))
@@ -219,7 +219,7 @@ export class EmergencyRun {
     this.#await("the next loss is survived", () => world.active(ledger).length === 1)
   }
 
-  #cutOff(reach: Emergency["reach"]): void {
+  cutOff(reach: Emergency["reach"]): void {
     this.world.heal()
     for (const id of this.survivors) {
       if (reach === "nobody" || reach === "nodes") this.world.cut(id, "@witness")
@@ -228,7 +228,7 @@ export class EmergencyRun {
     }
   }
 
-  #allowOverlap(): void {
+  allowOverlap(): void {
     this.#overlapUntil = Number.POSITIVE_INFINITY
     this.#hasForked = true
   }

@@ -100,6 +100,15 @@ test("[FQ8] after a lapse, the returning node's older data is not promoted", () 
   run.bringBack()
   run.world.run(30_000)
   expect(run.world.active("ledger")).toEqual([])
+  expect(status(run.world, 1).services[0]?.forked_on).toBe("n2")
+})
+
+test("[FQ10] a stale replica is not shown as in sync", () => {
+  const run = new EmergencyRun({ shape: "pair", reach: "all", isBehind: true, database: "waits" })
+  run.fail()
+  run.force()
+  const { replicas, acknowledged } = status(run.world, 2).services[0] ?? {}
+  expect([replicas?.map(({ in_sync }) => in_sync), acknowledged]).toEqual([[false, false], undefined])
 })
 
 test.each([
@@ -118,4 +127,48 @@ test.each([
     return world.now
   })
   expect(cold - whole).toBeLessThan(2_000)
+})
+
+test.each([
+  ["pair", true],
+  ["pair", false],
+  ["two sites of two", true],
+  ["two sites of two", false],
+  ["three sites", true],
+] as const)("[FQ12] %s, false assertion %s: the overlap ends through the witness", (shape, isFalse) => {
+  const run = new EmergencyRun({ shape, reach: "nobody", isFalse, isBehind: true })
+  const { world, survivors, others } = run
+  run.fail()
+  run.force()
+  run.allowOverlap()
+  world.witnessUp = true
+  world.run(10_000)
+  if (!isFalse) world.start(...others)
+  world.run(20_000)
+  expect(world.active("ledger")).toHaveLength(2)
+  const [winner = 0] = world.active("ledger").filter((id) => (isFalse ? others : survivors).includes(id))
+  const epoch = world.epochOf(winner, "ledger")
+  run.cutOff("witness")
+  expect(
+    world.runUntil(() => world.active("ledger").length === 1, shapes[shape].needsWitness ? 15_000 : 45_000),
+  ).toBe(true)
+  world.run(30_000)
+  expect([world.active("ledger"), world.epochOf(winner, "ledger"), world.violations]).toEqual([
+    [winner],
+    epoch,
+    [],
+  ])
+})
+
+test("[FQ7] a notice that was sent with the command and arrives late is refuted too", () => {
+  const run = new EmergencyRun({ shape: "pair", reach: "all", isFalse: true })
+  const { world } = run
+  run.fail()
+  const epoch = world.epochOf(1, "ledger")
+  run.allowOverlap()
+  world.cuts.delete("2>1")
+  world.slowed.set("2>1/0", () => 1_000)
+  expect(force(world, 2, 1)).toMatch(/^quorum is forced/)
+  world.run(5_000)
+  expect(world.epochOf(1, "ledger")).toBe(epoch)
 })

@@ -48,7 +48,7 @@ export const forceMutations: readonly Mutation[] = [
   without(
     "force-unknown-to-witness",
     "[FQ6] the witness tells cold nodes of a force",
-    ["quorum/posts.ts", "id === reply.forced", "false"],
+    ["force/at-witness.ts", "noteForcedBy(node, anchor)", ""],
     { shape: "pair", reach: "witness", isBehind: true },
   ),
   without(

@@ -198,6 +198,13 @@ export class Lab {
     assert.deepEqual(violations, [], `exclusivity and agreement:\n${violations.join("\n")}`)
   }
 
+  /** The violations so far, for a test that causes them on purpose. */
+  takeViolations(): readonly string[] {
+    const violations = this.#violations()
+    for (const each of violations) this.#reported.add(each)
+    return violations
+  }
+
   #violations(): readonly string[] {
     const all = [...this.ledger.violations(), ...checkTraces(this.#traces.read()).violations]
     return all.filter((each) => !this.#reported.has(each))

@@ -45,10 +45,15 @@ export function coldClaimsFrom({ witness }: QuorumState): Instant | undefined {
 export function mayBeForcedElsewhere(node: QuorumState, now: Instant): boolean {
   if (node.forced !== undefined) return false
   const from = coldClaimsFrom(node)
-  return from === undefined || now < from || node.witness.forcedBy !== undefined
+  return from === undefined || now < from
 }
 
 /** The membership needs the witness, and no member has had quorum since its agent started. */
 export function isColdHalf({ view, ordered }: QuorumState): boolean {
   return view?.standing.kind === "needs-witness" && !view.asksWitness && ordered.number.ring === 0
+}
+
+/** The witness has reported a force at this site, so its quorum lease is left to the anchor (SPEC FQ12). */
+export function yieldsQuorumLease({ witness: { forcedBy }, peers }: QuorumState): boolean {
+  return forcedBy !== undefined && peers.get(forcedBy)?.sameSite === true
 }

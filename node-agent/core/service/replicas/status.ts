@@ -4,6 +4,7 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import { ticketMajority } from "../../../../protocol/configuration/votes.ts"
 import type { Instant, NodeId, SiteId } from "../../../../protocol/units.ts"
 import { sharesMarks } from "../../../../protocol/version.ts"
+import { epochLeap } from "../../quorum/force/rules.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import { ringVersion } from "../../ring/token.ts"
 import type { InSyncSet, InstanceNote, PrimaryReport } from "../../step/replica.ts"
@@ -13,7 +14,7 @@ import { isAtVoters, silentVoters } from "../../ticket/set-voters.ts"
 import { unheardSites } from "../../ticket/words.ts"
 import type { DataFlaw } from "../coordinator/reasons.ts"
 import type { ServiceState } from "../state.ts"
-import { dataOn, positionOf } from "./candidates.ts"
+import { dataOn, isUnproven, positionOf } from "./candidates.ts"
 import { highestMark } from "./marks.ts"
 import { notesOn } from "./notes.ts"
 import { flawOf, positionText, sourceOf } from "./proof.ts"
@@ -60,6 +61,8 @@ export interface ReplicationStatus {
     | undefined
   /** Why data that was rolled back could be promoted. Known while there is a primary. */
   readonly rollback_undetected?: "older-agents" | "no-marks" | undefined
+  /** A force was undone after a promotion, so an operator has to choose between two histories (SPEC FQ8). */
+  readonly forked_on?: string | undefined
   /** The node that is the primary, or was last. Left out before the first start. */
   readonly last_primary?: string | undefined
   /**
@@ -103,20 +106,30 @@ function proofStatus(
   node: ServiceState,
   service: ServiceConfig,
   record: ServiceRecord,
-): Pick<ReplicationStatus, "acknowledged" | "rollback_undetected"> {
+): Pick<ReplicationStatus, "acknowledged" | "rollback_undetected" | "forked_on"> {
   const mark = highestMark(node, service)
   if (service.nodes.some((id) => roleOf(node, service, record, id) === "primary")) {
     if (ringVersion(node) < sharesMarks) return { rollback_undetected: "older-agents" }
     return mark?.epoch === newestSet(node, service)?.floor.epoch ? {} : { rollback_undetected: "no-marks" }
   }
-  if (mark === undefined) return {}
+  if (mark === undefined || isSetInDoubt(node, service, record)) return {}
+  const [primary] = mark.nodes
+  const isForked =
+    mark.history > (newestSet(node, service)?.history ?? mark.history) &&
+    Number(mark.epoch.split(".")[1]) >= epochLeap
   return {
+    ...(isForked && primary && { forked_on: nameOf(node, primary) }),
     acknowledged: {
       position: positionText(node, service, mark),
       at_ms: mark.time,
       source: sourceOf(node, mark),
     },
   }
+}
+
+/** Under a forced quorum, absent nodes may know a newer set and later marks (SPEC FQ10). */
+function isSetInDoubt(node: ServiceState, service: ServiceConfig, record: ServiceRecord): boolean {
+  return node.view !== undefined && isUnproven(node, { service, record, view: node.view })
 }
 
 function dataOf(
@@ -129,7 +142,8 @@ function dataOf(
   const position = situation && positionOf(node, situation, id)
   if (!situation || !position || roleOf(node, service, record, id) !== "waiting") return {}
   if (isEmpty(position)) return { flaw: "no-data" }
-  const flaw = dataOn(node, situation, id) === "lost" ? flawOf(node, service, position)?.code : undefined
+  const isLost = dataOn(node, situation, id) === "lost" && !isSetInDoubt(node, service, record)
+  const flaw = isLost ? flawOf(node, service, position)?.code : undefined
   return { position: positionText(node, service, position), ...(flaw && { flaw }) }
 }
 
@@ -154,7 +168,7 @@ function replicasOf(
   return service.nodes.map((id) => ({
     node: nameOf(node, id),
     role: roleOf(node, service, record, id),
-    in_sync: set?.nodes.includes(id) === true,
+    in_sync: set?.nodes.includes(id) === true && !isSetInDoubt(node, service, record),
     ...(set?.joining.includes(id) ? ({ transition: "joining" } as const) : {}),
     ...(set?.leaving?.includes(id) ? ({ transition: "leaving" } as const) : {}),
     ...detailsOf(node, service, record, id),
