@@ -155,7 +155,7 @@ function refuseNow(config: ClusterConfig, node: NodeConfig, status: NodeStatus):
     throw failure(
       `site ${node.site} has no quorum, so it cannot change its nodes: start its other nodes` +
         `${config.witness === undefined ? "" : ", or bring the witness back"}. If that is impossible, see ` +
-        '"Changes that need a full cluster stop" in docs/operating.md',
+        "docs/emergency.md",
     )
   if (witness.state === "unreachable" || witness.state === "quarantined")
     throw failure(`the witness is ${witness.state}, and it has to register the change: see quorumbeat status`)

@@ -117,6 +117,7 @@ const conversions: readonly Conversion[] = [
     convert: added({ quiet: undefined, shown: "", lost: false, unreachable: undefined, refused: [] }),
   },
   { path: "witness", convert: added({ marks: undefined, need: undefined, roundTrips: undefined }) },
+  { path: "view", convert: added({ isForced: false }) },
   { path: "", convert: added({ runningSince: 0, actedAt: undefined, forced: undefined }) },
   { path: "witness", convert: added({ answersSince: 0, forcedBy: undefined }) },
   { path: "tickets.*", convert: added({ droppedAt: undefined, rest: undefined, nextRest: 0 }) },
