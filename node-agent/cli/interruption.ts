@@ -56,3 +56,17 @@ export async function onTerminal<T>(
     terminal.close()
   }
 }
+
+/** Runs `cleanUp` if a signal comes, which then has its usual effect. The result cancels this. */
+export function onInterruption(cleanUp: () => void): () => void {
+  const cancel = (): void => {
+    for (const signal of signals) process.off(signal, handle)
+  }
+  const handle = (signal: NodeJS.Signals): void => {
+    cancel()
+    cleanUp()
+    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal)
+  }
+  for (const signal of signals) process.on(signal, handle)
+  return cancel
+}

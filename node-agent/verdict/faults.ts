@@ -46,6 +46,7 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
             command(`quorumbeat key rotate-node ${keyFile}`),
           ),
         ]),
+    ...outdatedKey(answer, from),
     ...cutPaths(status),
     ...witnessFaults(status, from),
     ...clock_problems.map((text) => problem(text, command("quorumbeat explain clock-rate-off"))),
@@ -95,6 +96,17 @@ function diskTexts({ faulty_disks = [], node: self }: Status): readonly string[]
     if (fault === "full") return `the disk of ${node}'s state directory is full`
     return node === self.name ? [] : cannotStoreText(node)
   })
+}
+
+function outdatedKey({ outdated_key: file, status }: StatusAnswer, from: Viewpoint): readonly Problem[] {
+  if (file === undefined) return []
+  const replace = command(`quorumbeat invite --replace ${status.node.name}`)
+  return [
+    problem(
+      `${file} is no longer the key of ${from.node}, so its agent will not start again`,
+      remedy`Restore the current key. Or stop the agent, empty its configuration and state directories, and run on another node: ${replace}`,
+    ),
+  ]
 }
 
 /** The owner knows all of them in full. The other members know the first of each service. */

@@ -62,7 +62,7 @@ function faultWords(fault: NodeFault, node: string): Words {
         ? ""
         : remedy` If its join was interrupted, repeat ${command("quorumbeat invite")} and join.`
       const start = remedy`Start ${node} and its agent (${command("systemctl start quorumbeat")}).${joining}`
-      const outside = remedy`It is heard, but has not joined. If this lasts, run ${command("quorumbeat doctor")} here and on ${node}.`
+      const outside = remedy`It was heard a moment ago, but is not in the ring. If this lasts, run ${command("quorumbeat doctor")} here and on ${node}.`
       return [`node ${node} is ${fault.state}`, fault.state === "down" ? start : outside]
     }
     case "no-uplink":

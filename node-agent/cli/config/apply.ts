@@ -107,7 +107,10 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const active = await fetchConfiguration(runtimeDirectory)
   let { destroyed = [] } = consent
   const unknown = destroyed.find((site) => !active.sites.some(({ name }) => name === site))
-  if (unknown !== undefined) throw usageFailure(`--destroyed ${unknown}: the cluster has no such site`)
+  // A repeated command finds the site removed.
+  const isRepeated = read.value.version <= active.version
+  if (unknown !== undefined && isRepeated) destroyed = []
+  else if (unknown !== undefined) throw usageFailure(`--destroyed ${unknown}: the cluster has no such site`)
   const previous = await fetchConfigurationText(runtimeDirectory)
   const local = await fetchStatus(runtimeDirectory)
   const own = siteId(local.status.node.site)

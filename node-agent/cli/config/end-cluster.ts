@@ -12,6 +12,7 @@ import { pollUntil } from "../../host/kernel/waiting/poll.ts"
 import { exitStatus, failure, print, usageFailure, warn } from "../../processes/output.ts"
 import { anyDriverOf } from "../../resources/drivers.ts"
 import { UnitGuards } from "../../resources/systemd/guards.ts"
+import { removeBarrier } from "../../resources/systemd/shutdown-order.ts"
 import { commandAgent, fetchStatus } from "../agent-client.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { confirmed } from "../operator/action.ts"
@@ -51,6 +52,7 @@ export async function endCluster(
     throw failure("the agent has not exited: see journalctl -u quorumbeat")
   print(`cluster ${active.name} has ended. Nothing starts its services after a reboot until you arrange it:`)
   const problems = [...(await leaveRunning(active, status)), ...(await removeGuards(runtimeDirectory))]
+  await removeBarrier()
   for (const problem of problems) warn(problem)
   print("then uninstall Quorumbeat, or the agent takes the services back at the next boot")
   return problems.length === 0 ? exitStatus.done : exitStatus.failed

@@ -25,6 +25,7 @@ import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { noteConfiguration } from "../config/apply.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
+import { onInterruption } from "../interruption.ts"
 import { confirmed } from "../operator/action.ts"
 import { configOption, nodeOption } from "../paths.ts"
 import { authorityOption, authorityText, trustAuthority } from "../witness/authority.ts"
@@ -196,7 +197,7 @@ export async function admitOne(invite: Invite): Promise<number> {
       cluster.close()
       entry?.close()
       joinServer.close()
-      if (tokenFile !== undefined && isWritten) removeQuietly(tokenFile)
+      removeToken?.()
       finish()
     }
     const host: Host = {
@@ -240,7 +241,7 @@ export async function admitOne(invite: Invite): Promise<number> {
           : admitted
       },
     }
-    let isWritten = false
+    let removeToken: (() => void) | undefined
     let entry: CodeEntry | undefined
     const joinServer = new JoinServer(host, (name) =>
       end(() => {
@@ -264,7 +265,11 @@ export async function admitOne(invite: Invite): Promise<number> {
         if (tokenFile !== undefined) {
           const written = writeTokenFile(tokenFile, token)
           if (written.kind === "error") return end(() => reject(failure(written.error)))
-          isWritten = true
+          const cancel = onInterruption(() => removeQuietly(tokenFile))
+          removeToken = () => {
+            cancel()
+            removeQuietly(tokenFile)
+          }
           print(tokenWarning)
           return print(`${tokenFile}: has the token for ${place}; waiting for up to ${minutes} minutes`)
         }

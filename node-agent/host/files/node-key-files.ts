@@ -23,3 +23,15 @@ export function isKeyChangeOpen(file: string, publicKey: string | undefined): bo
   const [, previous] = nodeKeyFiles(file)
   return existsSync(previous) && fileWithKey(file, publicKey) === previous
 }
+
+/** The result returns `file` while that has another key than the configured one. A match is remembered. */
+export function watchKeyFile(file: string, configured: () => string | undefined): () => string | undefined {
+  let found: string | undefined
+  return () => {
+    const publicKey = configured()
+    if (publicKey === undefined || publicKey === found) return undefined
+    if (fileWithKey(file, publicKey) === undefined) return readNodeKey(file).kind === "ok" ? file : undefined
+    found = publicKey
+    return undefined
+  }
+}

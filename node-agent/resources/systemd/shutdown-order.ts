@@ -80,7 +80,7 @@ export class ShutdownOrder {
   async close(): Promise<void> {
     this.#isClosed = true
     await Promise.all([this.#last, this.#releasing])
-    if (this.#isUnit) await failureOf(systemctl("stop", "--no-block", barrier))
+    if (this.#isUnit) await removeBarrier()
   }
 
   #update(): void {
@@ -118,6 +118,11 @@ export class ShutdownOrder {
     // A failed attempt is repeated, and the stop has its own timeout.
     for (; !this.#isClosed; await sleep(releasePoll)) await failureOf(pass(awaitedStops()))
   }
+}
+
+/** Never rejects, because there may be no barrier. */
+export async function removeBarrier(): Promise<void> {
+  await failureOf(systemctl("stop", "--no-block", barrier))
 }
 
 async function neededUnits(resources: readonly ResourceConfig[]): Promise<readonly string[]> {

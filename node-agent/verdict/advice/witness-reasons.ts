@@ -184,7 +184,7 @@ export const refusals = {
   },
   "signature-invalid": {
     means: "This node signs with a key other than the one registered for it.",
-    advice: `Compare \`public_key\` of the node with \`quorumbeat init\`. ${register}`,
+    advice: `If the node has an outdated node.key, restore the current one. Only if you have edited its \`public_key\`: ${register}`,
   },
   "site-mismatch": {
     means: "The witness has this node registered in a different site.",

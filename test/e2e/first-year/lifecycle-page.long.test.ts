@@ -49,12 +49,35 @@ async function replaceMachine(name: string): Promise<void> {
   nameThePages([machine])
 }
 
+let beforeReplacement = ""
+
+it("backs up", async () => {
+  await backUp()
+  beforeReplacement = await download("a2", backup)
+})
+
+it("an interrupted invitation leaves no token file", () =>
+  on(
+    "a1",
+    "quorumbeat invite --token-file token & until [ -s token ]; do sleep 0.2; done; kill $!; wait $! || [ $? = 143 ]; [ ! -e token ]",
+  ))
+
 it("replaces a dead node", () =>
   withoutFailures("replace a dead node", async () => {
     await replaceMachine("a2")
     await cluster.join("a2", "a1", step("Replace a dead node", 0).text, step("Replace a dead node", 1).text)
     await cluster.healthy(...nodes)
   }))
+
+it("names the outdated key of a backup from before the replacement", async () => {
+  await upload("a2", backup, beforeReplacement)
+  await on("a2", "systemctl stop quorumbeat; cp -p /etc/quorumbeat/node.key .; rm -r /var/lib/quorumbeat")
+  await cluster.run({ ...step("Restore all nodes", 0), machines: ["a2"] })
+  await cluster.of("a2").until("quorumbeat status | grep 'node.key is no longer the key'")
+  await cluster.of("a1").until("quorumbeat status | grep 'a2 cannot reach the witness'")
+  await on("a2", "cp -p node.key /etc/quorumbeat; systemctl restart quorumbeat")
+  await cluster.healthy(...nodes)
+})
 
 it("restores one node from a backup with an old ring key and an old file", () =>
   withoutFailures("restore one node", async () => {
@@ -104,6 +127,8 @@ it("[LC30] removes a site that is cut off, and tells it when it returns", async 
     await a1.until("quorumbeat status | grep 'site south is silent'")
     await a1.must(`EDITOR="cp /var/tmp/edited.toml"\n${step("Remove a site that is cut off", 0).text}`)
     await cluster.healthy(...nodes)
+    const repeated = await a1.run("quorumbeat config apply new.toml --destroyed south --yes")
+    expect(repeated.output).toContain("no differences from the active configuration")
 
     // At first it reaches only the witness.
     await b1.must("ip route add blackhole 10.0.0.1; ip route add blackhole 10.0.0.2")

@@ -61,6 +61,8 @@ export interface StatusAnswer {
   readonly witness_second_answer_ms?: number | undefined
   /** The key file of this node, if it has a new key that the cluster has not accepted (SPEC LC15). */
   readonly unaccepted_key?: string | undefined
+  /** The key file of this node, if the active configuration has replaced its key. */
+  readonly outdated_key?: string | undefined
   /** Services that a change has removed or replaced and that this node cannot stop (SPEC H21). */
   readonly failed_stops?: readonly FailedStop[] | undefined
   /** Problems of services that keep running on this node (SPEC G8.9). Left out if there are none. */
@@ -107,6 +109,7 @@ export class LocalApi {
   witness: { readonly location: string | undefined; readonly answerTimes: readonly number[] } | undefined
   virtualIps: (status: NodeStatus) => readonly ActiveVirtualIps[] = () => []
   unacceptedKey: () => StatusAnswer["unaccepted_key"] = () => undefined
+  outdatedKey: () => StatusAnswer["outdated_key"] = () => undefined
   areDropInsPending = (): boolean => false
   failedStops: () => readonly FailedStop[] = () => []
   impairments: () => readonly Impairment[] = () => []
@@ -288,6 +291,7 @@ export class LocalApi {
       witness_answer_ms: this.witness?.answerTimes[0],
       witness_second_answer_ms: this.witness?.answerTimes[1],
       unaccepted_key: this.unacceptedKey(),
+      outdated_key: this.outdatedKey(),
       failed_stops: failedStops.length > 0 ? failedStops : undefined,
       impairments: impairments.length > 0 ? impairments : undefined,
       virtual_ips: virtualIps.length > 0 ? virtualIps : undefined,
