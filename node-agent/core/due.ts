@@ -5,6 +5,7 @@
 
 import type { Instant } from "../../protocol/units.ts"
 import { configurationDue } from "./configuration/index.ts"
+import { expireVotesChanged } from "./configuration/removals/removed-voters.ts"
 import { coordinate, nextCoordination } from "./coordinator.ts"
 import { nextForceWork, tickForce } from "./force/notices.ts"
 import { nextPingWork, tickPings } from "./link/pings.ts"
@@ -48,6 +49,7 @@ const table: readonly Row[] = [
   // The coordinator, below, decides what to post.
   { run: tickWitness, next: nextWitnessWork },
   { run: trackTickets, next: noWakeUp },
+  { run: expireVotesChanged, next: noWakeUp },
   serviceDue.replicas,
   serviceDue.rights,
   serviceDue.activations,

@@ -53,6 +53,17 @@ export function hasMoved(config: ClusterConfig, site: SiteId, durable: DurableSt
   return config.nodes.some((node) => node.site === site && !known.includes(node.id))
 }
 
+/** The mark for a record that gets this configuration. Unknown votes count as changed (SPEC M14.6). */
+export function markIfChanged(
+  config: ClusterConfig,
+  site: SiteId,
+  durable: DurableState | undefined,
+): Pick<DurableState, "votesChanged"> {
+  const stored = durable?.configuration?.votes
+  const isKept = stored?.every((each) => isSame(each, votesIn(config, site))) ?? durable?.fresh
+  return isKept === true ? {} : { votesChanged: true }
+}
+
 export function isSame(a: SiteVotes, b: SiteVotes): boolean {
   return JSON.stringify(a) === JSON.stringify(b)
 }

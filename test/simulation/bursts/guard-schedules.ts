@@ -32,6 +32,25 @@ function ordered(config: ClusterConfig): Watched {
 const staleOrder = (world: Watched) =>
   isGivenBack(world.core(1), ticketAt(world)) ? "the order still counts" : undefined
 
+/** n1 and n2 restart with a file that lacks n3, which is cut off with the vote. Later the WAN returns. */
+function afterRemoval(
+  meanwhile?: (world: Watched) => void,
+  check?: (world: Watched) => string | undefined,
+): string | undefined {
+  const config = accepted(parse({ ...sitesOf({ north: 3, south: 1 }), witness, ...newCluster }))
+  const world = longAlone(config)
+  world.isolate(3)
+  world.powerOff(1, 2)
+  for (const id of [1, 2])
+    world.host(id).config = { ...config, nodes: config.nodes.filter((node) => node.id !== 3) }
+  world.start(1, 2)
+  world.run(3_000)
+  meanwhile?.(world)
+  world.join("north", "south")
+  world.run(10_000)
+  return world.isBack(1_000) ?? check?.(world)
+}
+
 export const guardSchedules = {
   "order-of-old-ring": on("2x3", (config) => {
     const world = ordered(config)
@@ -65,20 +84,28 @@ export const guardSchedules = {
     world.run(3_000)
     return ticketAt(world).words?.length ? "the word outlasts the vote" : undefined
   }),
-  /** The other nodes restart with a file that lacks n3, which is cut off with the vote. */
-  "removed-by-file": on("2x3", () => {
-    const file = { ...sitesOf({ north: 3, south: 1 }), witness, ...newCluster }
-    const config = accepted(parse(file))
-    const world = longAlone(config)
-    world.isolate(3)
-    world.powerOff(1, 2)
-    for (const id of [1, 2])
-      world.host(id).config = { ...config, nodes: config.nodes.filter((node) => node.id !== 3) }
-    world.start(1, 2)
-    world.join("north", "south")
-    world.run(10_000)
-    return world.isBack(1_000)
-  }),
+  "removed-by-file": on("2x3", () => afterRemoval()),
+  "removed-and-restarted": on("2x3", () =>
+    afterRemoval((world) => {
+      world.powerOff(1, 2)
+      world.start(1, 2)
+    }),
+  ),
+  /** The coordinator has not seen the old file, like a node that was added with the new one. */
+  "removed-unnoticed": on("2x3", () =>
+    afterRemoval((world) => {
+      world.powerOff(1, 2)
+      const host = world.host(1)
+      host.disk = host.disk && { ...host.disk, votesChanged: undefined }
+      world.start(1, 2)
+    }),
+  ),
+  "removed-long-ago": on("2x3", () =>
+    afterRemoval(
+      (world) => world.run(70_000),
+      (world) => (world.entryTtl === restTtl ? undefined : "the vote is still kept"),
+    ),
+  ),
   "lease-was-longer": on(
     "1x2",
     (config) => {

@@ -52,8 +52,8 @@ export const withoutGuard = {
     ),
   ],
   sameTag: [patch(givingBack, " && sameTag(rest, watch) && watch.since <= droppedAt", "")],
-  missedVersion: [
-    patch("node-agent/core/reconfigure.ts", "config.version > before.version + 1 &&", "false &&"),
+  liveRemoval: [
+    patch("node-agent/core/configuration/spread.ts", "adopting && markIfChanged", "false && markIfChanged"),
   ],
   answering: [patch(givingBack, "if (node.witness.failures > 0) return", "")],
   releaseAtOnce: [
@@ -66,8 +66,14 @@ export const withoutGuard = {
   membership: [patch("node-agent/core/ticket/site-vote.ts", ", rest: undefined", "")],
   repeatedTag: [patch(givingBack, " && watch.since <= droppedAt", "")],
   words: [patch(givingBack, "voter !== witnessVoter", "true")],
-  editedFile: [
-    patch("node-agent/core/recovery/install.ts", "if (fileVotes.length > 0) postponeGivingBack(step)", ""),
+  editedFile: [patch(givingBack, "if (node.durable.state.votesChanged === true) return false", "")],
+  markReported: [patch("node-agent/core/recovery/install.ts", "each.votesChanged === true", "false")],
+  markLasts: [
+    patch(
+      "node-agent/core/configuration/removals/removed-voters.ts",
+      "node.leaseStretched + longestLease(node)",
+      "node.leaseStretched",
+    ),
   ],
   longestLease: [patch(brief, "{ ...timings, lease }", "timings")],
   pause: [patch(givingBack, "millis(pause)", "0")],
@@ -99,13 +105,15 @@ const caught: readonly (readonly [keyof typeof withoutGuard, ScheduleName, strin
   ["waitAfterDelivery", "stale-token", "[M14] the entry goes idle L' after the delivery"],
   ["delivery", "stale-token", "[M14] the order reaches every member"],
   ["sameTag", "woken-again", "[M14] the order covers no later grant"],
-  ["missedVersion", "removed-node", "[M14] a node that missed a configuration drops the vote"],
+  ["liveRemoval", "removed-node", "[M14] the vote is kept after a live change of the votes"],
   ["answering", "wan-blip", "[M14] the vote is kept while the witness does not answer"],
   ["releaseAtOnce", "lost-after-rejoin", "[W16] a new majority releases the quorum lease at once"],
   ["membership", "order-of-old-ring", "[M14] an order ends with its membership"],
   ["repeatedTag", "tag-repeated", "[M14] a tag that is issued again does not count"],
   ["words", "word-of-witness", "[M14] the witness's words end with its vote"],
   ["editedFile", "removed-by-file", "[M14] the vote is kept after files were edited"],
+  ["markReported", "removed-unnoticed", "[M14] members report that the votes have changed"],
+  ["markLasts", "removed-and-restarted", "[M14] the vote is kept until a removed node has lost it"],
   ["longestLease", "lease-was-longer", "[W31] a brief vote outlasts the longest L'"],
   ["pause", "second-flap", "[M14] a WAN that flaps does not set the pace"],
   ["noRival", "claim-without-rival", "[M10] a site without a rival does not stand back"],

@@ -138,8 +138,6 @@ export const burstSchedules = {
     answers.push(change(world, 1, { ...file, version: 3 }))
     world.heal()
     world.run(4_000)
-    // A removed node has the vote until it returns, but no quorum to use it with.
-    world.broken.length = 0
     return answers.find((answer) => !answer.includes("is active")) ?? world.finish()
   }),
   /** The WAN fails again just after the order, and returns before another order is due. */

@@ -3,10 +3,9 @@
  * Otherwise the next site would have to wait for a vote that no node needs.
  */
 
-import { after, elapsed, type Instant, millis, type NodeId, type Ticket } from "../../../../protocol/units.ts"
+import { after, elapsed, millis, type NodeId, type Ticket } from "../../../../protocol/units.ts"
 import { givesVotesBack } from "../../../../protocol/version.ts"
 import { type LeaseTag, restTtl, sameTag, ticketLease } from "../../../../protocol/witness/lease.ts"
-import { longestLease } from "../../quorum/pin.ts"
 import { beginAct, endAct } from "../../quorum/view.ts"
 import { postSoon } from "../../quorum/witness-state.ts"
 import { haveSameConfiguration } from "../../ring/marks.ts"
@@ -49,27 +48,21 @@ export function giveBackIfUnneeded(step: TicketsStep, state: TicketState): void 
   order(step, { kind: "rest", ticket, epoch: lease.epoch, seq: lease.seq })
 }
 
-/** An absent node would keep the vote, and so would an older agent. */
+/** An absent or removed node would keep the vote, and so would an older agent. */
 function isWhole(node: TicketsState): boolean {
   const { config, self, view } = node
   if (view === undefined || view.proposed !== undefined || view.joint !== undefined) return false
+  if (node.durable.state.votesChanged === true) return false
   if (!haveSameConfiguration(node) || ringVersion(node) < givesVotesBack) return false
   return config.nodes.every(({ id, site }) => site !== self.site || view.members.includes(id))
 }
 
-/** An edited file may lack a node that still runs and has the vote (SPEC M14.7). */
-export function postponeGivingBack({ node, now }: TicketsStep): void {
-  const nextRest = after(now, millis(node.leaseStretched + longestLease(node)))
-  for (const ticket of node.tickets.keys()) updateTicket(node, ticket, () => ({ nextRest }))
-}
-
-/** At receipt. The vote is kept for L, because the lease files that rest on it last that long. */
-export function receiveRest(step: TicketsStep, ticket: Ticket): void {
-  dropWitnessVote(step, ticket, after(step.now, step.node.config.timings.lease))
-}
-
-/** The vote ends by `end`, and the witness's set reports at once (SPEC RS23). */
-export function dropWitnessVote({ node, now }: TicketsStep, ticket: Ticket, end: Instant): void {
+/**
+ * At receipt. The vote is kept for L, because the lease files that rest on it last that long. The witness's
+ * set reports end at once (SPEC RS23).
+ */
+export function receiveRest({ node, now }: TicketsStep, ticket: Ticket): void {
+  const end = after(now, node.config.timings.lease)
   updateTicket(node, ticket, ({ votes, words }) => {
     const vote = votes.get(witnessVoter)
     return {
