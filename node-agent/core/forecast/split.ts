@@ -8,6 +8,7 @@ import { viewBound, writePause } from "../../../protocol/proof-sheet/durations.t
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import { awaitedIn } from "../replicated/in-sync.ts"
 import { configInForce } from "../service/grade.ts"
+import { hasRelief } from "../service/plan/failing-disk.ts"
 import { nameOf } from "../step/step.ts"
 import { isHeard, newestSet, siteOf } from "../ticket/in-sync-sites.ts"
 import { unableToStore } from "../ticket/reports/disks.ts"
@@ -89,9 +90,8 @@ function storing(
   const isLost = (id: NodeId) => view.members.includes(id) && !rest.includes(id)
   const inSync = service.replicas === true ? awaitedIn(newestSet(node, service)) : []
   const isStuck = (needsWitness && isLost(owner)) || inSync.some(isLost)
-  return isStuck && !takesTicketAlong(node.config, service)
-    ? { trouble: { reason, by_design: false } }
-    : { doubt: reason }
+  const mayMove = takesTicketAlong(node.config, service) || (isLost(owner) && hasRelief(node, service, rest))
+  return isStuck && !mayMove ? { trouble: { reason, by_design: false } } : { doubt: reason }
 }
 
 /** Leaves out services without an impact, which are stopping anyway. */

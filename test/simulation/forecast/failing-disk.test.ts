@@ -5,14 +5,16 @@ import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
+import { service } from "../../support/config-builder.ts"
+import { ipService, selfLease } from "../../support/layouts.ts"
 import { replicated } from "../replicas/chaos.ts"
 import { cause, probeUplinks } from "../services/forecast-trials.ts"
 import { World } from "../world/world.ts"
 
 const statusOn = (world: World, id: number) => statusOf(world.core(id), localTime(world.host(id), world.now))
 
-function started(layout: Parameters<typeof calmConfigOf>[0]): World {
-  const world = new World(calmConfigOf(layout), { seed: 1 })
+function started(...layout: Parameters<typeof calmConfigOf>): World {
+  const world = new World(calmConfigOf(...layout), { seed: 1 })
   world.start()
   world.run(25_000)
   probeUplinks(world)
@@ -33,7 +35,7 @@ test.each([
   ["1x2", 1, "n2", "unknown"],
   ["1x3", 2, "n1", "unknown"],
   ["2x1", 2, "north", "not-survived"],
-  ["2x2", 2, "n1", "not-survived"],
+  ["2x2", 2, "n1", "unknown"],
   ["2x2", 4, "north", "not-survived"],
   ["3x1", 2, "north", "not-survived"],
   ["3x1", 3, "north", "not-survived"],
@@ -81,4 +83,32 @@ test("[D8] an older member gets a health entry that it can read", () => {
   world.run(5_000)
   breakDisk(world, 2)
   expect(world.core(1).peers.get(nodeId(2))?.health).toMatchObject({ disk: undefined })
+})
+
+const runsAtSouth = (world: World, name: string) => world.active(name).some((id) => id > 2)
+
+test.each(["read-only", "hung"])("[D9] a survivor whose disk is %s lets the ticket go", (fault) => {
+  const world = started("2x2")
+  const repairedAt = world.now + 70_000
+  if (fault === "hung") world.host(2).diskFreeAt = repairedAt
+  else world.host(2).diskFull = true
+  world.powerOff(1)
+  expect(world.runUntil(() => runsAtSouth(world, "ledger"), 65_000)).toBe(true)
+  world.host(2).diskFull = false
+  expect(world.runUntil(() => !runsAtSouth(world, "ledger"), repairedAt + 5_000 - world.now)).toBe(false)
+  expect(world.violations).toEqual([])
+})
+
+test.each([
+  ["goes along if the other site can run it", { ...selfLease, nodes: ["n2", "n3"] }, 3],
+  ["keeps the ticket if it can run nowhere else", { ...selfLease, nodes: ["n2"] }, 2],
+  ["keeps the ticket if it needs manual fencing", { nodes: ["n2", "n3"] }, 2],
+])("[D9] a service that still runs on that survivor %s", (_, keys, owner) => {
+  const world = started("2x2", { service: [service("ledger", ipService), service("mail", keys)] })
+  expect(world.active("mail")).toEqual([2])
+  breakDisk(world, 2)
+  world.powerOff(1)
+  world.run(65_000)
+  expect([world.active("mail"), runsAtSouth(world, "ledger")]).toEqual([[owner], owner === 3])
+  expect(world.violations).toEqual([])
 })

@@ -30,6 +30,7 @@ import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
 import { isLossAccepted, unheardSites } from "../../ticket/words.ts"
 import { type Candidacy, candidacyOf, noNodeAble, obstacleBesideData } from "../coordinator/candidates.ts"
 import type { Reason } from "../coordinator/reasons.ts"
+import { yieldsForDisk } from "../plan/failing-disk.ts"
 import { hasLasted } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { awaitedPositions, dataOn, startedWithin } from "./candidates.ts"
@@ -51,7 +52,7 @@ export function driveHandover(step: ServiceStep, state: TicketState): SiteId | u
   const successor = isUnable ? successorOf(node, state, situations, isHolder ? "ready" : "able") : undefined
   const next = successor ?? (isStalled ? otherSitesOf(node, state.ticket)[0] : undefined)
   const stoodBackAt = isStalled ? now : standingBackSince(node, state, situations, now)
-  const isLeft = next !== undefined || stoodBackAt !== undefined
+  const isLeft = next !== undefined || stoodBackAt !== undefined || yieldsForDisk(node, state, now)
   const handover = isLeft ? "left" : isHolder && isUnable ? "sought" : undefined
   if (handover !== state.handover || stoodBackAt !== state.stoodBackAt)
     updateTicket(node, state.ticket, () => ({ handover, stoodBackAt }))
@@ -206,7 +207,8 @@ export function whyLeftToSilentSite(
 ): Reason | undefined {
   const state = node.tickets.get(service.ticket)
   const situation = candidacyOf(node, service.name, now)
-  if (state?.handover !== "left" || situation === undefined) return undefined
+  if (state?.handover !== "left" || situation === undefined || yieldsForDisk(node, state, now))
+    return undefined
   if (state.stoodBackAt !== undefined)
     return { code: "newer-data-possible", sites: otherSitesOf(node, state.ticket) }
   const isStarting = situation.view.members.some(
