@@ -5,10 +5,9 @@
 
 import { createRandom } from "../../../node-agent/core/step/random.ts"
 import { contains } from "../../../node-agent/simulation/replicas/writes.ts"
-import type { NodeId } from "../../../protocol/units.ts"
 import { configOf } from "../../support/layouts.ts"
 import { everywhere, replicated, waiting } from "../replicas/chaos.ts"
-import { ledger } from "../replicas/setup.ts"
+import { acceptLoss, ledger } from "../replicas/setup.ts"
 import { World } from "../world/world.ts"
 import { overviewOf } from "./chaos.ts"
 import { type DiskFaultKind, diskFaults, picker, without } from "./disks.ts"
@@ -96,29 +95,4 @@ function resolveLoss(world: World): void {
     if (node !== undefined) acceptLoss(world, node)
   } else if (books.hasExcusedLoss)
     for (const id of hosts.keys()) if (!contains(dataOn(primary), dataOn(id))) world.reinit(id, ledger)
-}
-
-/** Follows the advice of the refusal if a site without data keeps the ticket from an asynchronous one. */
-function acceptLoss(world: World, node: NodeId): void {
-  const command = { kind: "service-accept-loss", service: ledger, node } as const
-  const request = world.command(node, command)
-  const answer = world.answers.find((each) => each.request === request)?.result.message
-  if (
-    !answer?.includes("stop its agents first") ||
-    world.config.services.some(({ otherSites }) => otherSites)
-  )
-    return
-  const others = [...world.hosts.values()]
-    .filter(({ site }) => site !== world.host(node).site)
-    .map(({ id }) => id)
-  world.powerOff(...others)
-  // A node that has lost its state needs this before it uses the witness's vote.
-  if (world.core(node).witness.quarantine !== undefined) {
-    world.command(node, { kind: "witness-accept" })
-    world.run(15_000)
-  }
-  world.run(15_000)
-  world.command(node, command)
-  takesWrites(world, 15_000)
-  world.start(...others)
 }

@@ -38,7 +38,7 @@ test.each([
   expect(runDiskSeed({ seed: seed ?? 0, duration }, [kind]).violations).toEqual([])
 })
 
-test("[RS17] the refusal of accept-loss leads on if the site with the ticket has lost its only copy", () => {
+test("[RS17] accept-loss works at another site if the site with the ticket has lost its only copy", () => {
   expect(runDiskSeed({ seed: 4800100, duration: 45_000 })).toMatchObject({ violations: [], stuck: undefined })
 })
 

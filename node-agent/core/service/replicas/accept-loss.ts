@@ -3,15 +3,26 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
 import { keepsInSyncSets, scopesSets, sharesMarks } from "../../../../protocol/version.ts"
+import { beginAct, endAct } from "../../quorum/view.ts"
 import { ringVersion } from "../../ring/token.ts"
 import { type Refusal, refused } from "../../step/effects.ts"
 import type { OperatorCommand } from "../../step/events.ts"
 import { nameOf } from "../../step/step.ts"
-import { isWithoutTicket, newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
+import {
+  isWithoutTicket,
+  newestSet,
+  orderedMove,
+  siteOf,
+  sitesReporting,
+} from "../../ticket/in-sync-sites.ts"
 import { isInReach } from "../../ticket/ticket-lease.ts"
+import { candidacyOf } from "../coordinator/candidates.ts"
+import { orderOwnCommand } from "../coordinator/fencing.ts"
 import type { Reason } from "../coordinator/reasons.ts"
+import { lostByMove, maintenanceObstacle } from "../plan/targets.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { dataComparedOn, positionOf } from "./candidates.ts"
+import { hasLostData } from "./handover.ts"
 import { isEmpty } from "./set-scope.ts"
 import { currentAssignment, noSet } from "./sets.ts"
 
@@ -36,10 +47,11 @@ export function lossNow(
   const ticket = node.tickets.get(service.ticket)
   if (siteOf(node, command.node) !== node.self.site)
     return refused("unable", "that node is at another site: run the command there")
-  if (ticket !== undefined && isWithoutTicket(node, service) && !isInReach(step, ticket))
+  const isLostThere = ifComplete !== true && sitesReporting(node, service, "lostFor").length > 0
+  if (ticket !== undefined && isWithoutTicket(node, service) && !isLostThere && !isInReach(step, ticket))
     return refused(
       "unable",
-      `another site may still run ${command.service}; try again when its ticket is free. If that site has lost its data, stop its agents first`,
+      `another site may still run ${command.service}; try again when its ticket is free, or that site reports that it has lost its data`,
     )
   const { view } = node
   const name = nameOf(node, command.node)
@@ -66,6 +78,25 @@ export function lossNow(
     ...consent,
     ...(isFinal && { ifComplete }),
     set: newestSet(node, service)?.number ?? noSet,
+  }
+}
+
+/** Coordinator: a holder without the data moves the ticket to the site that has accepted the loss. */
+export function moveAfterLoss(step: ServiceStep): void {
+  const { node, now } = step
+  for (const service of node.config.services) {
+    const [to] = service.replicas === true ? sitesReporting(node, service, "acceptedFor") : []
+    if (to === undefined) continue
+    const { name, ticket } = service
+    const situation = candidacyOf(node, name, now)
+    const isDue =
+      situation !== undefined &&
+      orderedMove(node, ticket) === undefined &&
+      hasLostData(node, situation) &&
+      (maintenanceObstacle(node, ticket) ?? lostByMove(node, ticket, to, now)) === undefined
+    const act = `move-after-loss:${name}`
+    if (isDue && beginAct(node, act)) orderOwnCommand(step, { kind: "ticket-move", ticket, to })
+    if (!isDue && node.view?.underWay.has(act)) endAct(node, act)
   }
 }
 

@@ -17,6 +17,7 @@ import {
   abilityAt,
   hasDataAt,
   isHeard,
+  isWithoutTicket,
   lacksData,
   newestSet,
   primaryElsewhere,
@@ -33,7 +34,8 @@ import type { Reason } from "../coordinator/reasons.ts"
 import { yieldsForDisk } from "../plan/failing-disk.ts"
 import { hasLasted } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
-import { awaitedPositions, dataOn, startedWithin } from "./candidates.ts"
+import { awaitedPositions, dataOn, positionOf, startedWithin } from "./candidates.ts"
+import { isEmpty } from "./set-scope.ts"
 import { currentAssignment, standingsHere } from "./sets.ts"
 
 /** Time in ms that an instance has to start and report its position, while another site is ready. */
@@ -170,6 +172,20 @@ function standingBackSince(
   return isBack || elapsed(stoodBackAt, now) >= standsBackFor ? undefined : stoodBackAt
 }
 
+/** Whether this site holds the ticket, and has no member with the data of the newest set (SPEC RS17.3). */
+export function hasLostData(node: ServiceState, situation: Candidacy): boolean {
+  const { service, record, view, now } = situation
+  if (isAssigned(record, view) || isWithoutTicket(node, service) || isLossAccepted(node, service))
+    return false
+  const awaited = awaitedPositions(node, situation)
+  const isLost = (id: NodeId) => {
+    const position = positionOf(node, situation, id)
+    if (position === undefined) return awaited === undefined || hasLasted(node, awaited, now)
+    return isEmpty(position) || dataOn(node, situation, id) === "lost"
+  }
+  return newestSet(node, service)?.nodes.every((id) => !view.members.includes(id) || isLost(id)) === true
+}
+
 /** The eligibility of this site's nodes, which the coordinator reports to the other sites. */
 export function abilityOf(node: ServiceState, service: ServiceConfig, now: Instant): Ability | undefined {
   const situation = candidacyOf(node, service.name, now)
@@ -187,6 +203,8 @@ export function abilityOf(node: ServiceState, service: ServiceConfig, now: Insta
     isPaused: isPaused(node, situation) ? true : undefined,
     seeksFor: state?.handover !== undefined && state.gainedAt !== undefined ? number : undefined,
     readyFor: isReady ? number : undefined,
+    lostFor: hasLostData(node, situation) ? number : undefined,
+    acceptedFor: isLossAccepted(node, service) ? number : undefined,
     standings: standingsHere(node, service, primaryElsewhere(node, service)?.epoch ?? ""),
   }
 }
