@@ -10,6 +10,7 @@ import type { ServiceState, ServiceStep } from "../service/state.ts"
 import { type CommandResult, type Refusal, refused } from "../step/effects.ts"
 import type { OperatorCommand } from "../step/events.ts"
 import { report } from "../step/notices.ts"
+import { hasUnreadOrders } from "../step/orders/state.ts"
 import { nameOf } from "../step/step.ts"
 import { isPresentElsewhere } from "../ticket/in-sync-sites.ts"
 import { holderHeard } from "../ticket/reports/status.ts"
@@ -95,6 +96,8 @@ function whyNeedless(node: ServiceState): string | undefined {
   const hasWitness =
     node.config.witness !== undefined &&
     coordinatorUplink(node) === "ok" &&
+    !hasUnreadOrders(node) &&
+    view?.memo.missing === undefined &&
     (witness.reason ?? witness.quarantine ?? witness.forcedBy) === undefined
   const standing = view?.standing.kind
   const isQuorate = standing === "majority-alone" || (standing === "needs-witness" && hasWitness)

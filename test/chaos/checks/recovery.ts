@@ -1,4 +1,5 @@
 /** Within a bound after the faults end, everything runs and every incident is closed. */
+import { setTimeout as sleep } from "node:timers/promises"
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { NotInTime, now, waitFor } from "../../support/cluster/waiting.ts"
 import { type CheckOf, Finding } from "../check.ts"
@@ -81,6 +82,8 @@ async function incidents(scene: Scene): Promise<readonly string[]> {
 
 /** Time in ms for which an incident that has ended stays. It is ten minutes or more if it flaps, or its node has restarted. */
 async function holdOf(scene: Scene, id: string): Promise<number> {
+  // A long course leaves many incidents, and the witness limits the rate of requests.
+  await sleep(1_000)
   const { history } = (await scene.askWitness(`/alerts/incidents/${id}`)) as { history: { text: string }[] }
   const holds = history.flatMap(({ text }) => /does not recur within (\d+) s/.exec(text)?.[1] ?? [])
   return Number(holds.at(-1) ?? 0) * 1_000

@@ -209,7 +209,7 @@ const mutations: readonly (Patch & {
   {
     rule: "[W15] a change is registered before it is active",
     layout: "2 nodes and a witness",
-    from: 6,
+    from: 20,
     file: "node-agent/core/configuration/change.ts",
     find: "if (node.config.witness === undefined) return true",
     replace: "return true",

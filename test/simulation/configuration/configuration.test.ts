@@ -1,5 +1,7 @@
 /** Live changes of the configuration (SPEC LC), as fixed scenarios; seeded faults around them are in `chaos`. */
+
 import { describe, expect, test } from "vitest"
+import { coldWait } from "../../../node-agent/core/quorum/force/rules.ts"
 import { markOf } from "../../../node-agent/core/ring/marks.ts"
 import { setPeer } from "../../../node-agent/core/ring/peers.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
@@ -158,6 +160,7 @@ describe("[W14] a newer file that no ring has ordered", () => {
 describe("[LC6] a node that missed a change", () => {
   test("joins no membership before it has the configuration, and gets it from its peers", () => {
     const world = started(cluster(3, 1), 1, 2, 3)
+    world.run(coldWait)
     world.kill(3)
     world.run(1_000)
     const plain = cluster(3, 2, { witness, timings: { gather_wait_ms: 90 } })
@@ -171,6 +174,7 @@ describe("[LC6] a node that missed a change", () => {
 
   test("asks for it when all it has heard of its peers is that theirs is newer", () => {
     const world = started(cluster(3, 1), 1, 2, 3)
+    world.run(coldWait)
     world.kill(3)
     world.run(1_000)
     expect(apply(world, 1, cluster(3, 2, { witness, timings: { gather_wait_ms: 90 } }))).toContain("done")
@@ -186,6 +190,7 @@ describe("[LC6] a node that missed a change", () => {
   test("and a second one, after a restart of all, continues with the newest", () => {
     const world = started(cluster(3, 1), 1, 2, 3)
     for (const version of [2, 3]) {
+      world.run(coldWait)
       world.kill(3)
       world.run(1_000)
       const more = { witness, timings: { gather_wait_ms: 100 - version } }
@@ -202,6 +207,7 @@ describe("[LC6] a node that missed a change", () => {
 
   test("a node removed while it was away is ignored by all peers, and runs nothing", () => {
     const world = started(cluster(3, 1), 1, 2, 3)
+    world.run(coldWait)
     world.event(world.host(3).id, { kind: "stop-requested" })
     expect(world.runUntil(() => isWhole(world, 1, 2), 5_000)).toBe(true)
     expect(apply(world, 1, cluster(2, 2))).toContain("done")

@@ -23,7 +23,9 @@ const until = (world: World, what: string, holds: () => boolean) => must(world.r
 const runsAt = (world: World, id: number) =>
   until(world, `node ${id} runs the service`, () => world.active(ledger)[0] === id)
 const saw = (world: World, event: string) => world.log.some((line) => line.event === event)
-const wanted = (world: World, id: number) => world.core(id).ordered.services[0]?.wanted
+/** The order itself also comes from the record. Only the memo has the command that gave it. */
+const hasCommand = (world: World, id: number) => world.core(id).ordered.commands.length > 0
+
 const memoOf = (world: World) =>
   Object.values(world.witness.state.leases).find(({ memo }) => memo.text)?.memo.text ?? ""
 
@@ -128,7 +130,7 @@ export const schedules = {
   },
   "[VL9] [N5] a clear memo is no command after the upgrade"() {
     const world = upgraded()
-    const { state, ...rest } = JSON.parse(unsealed(memoOf(world)))
+    const { state, orders: _, ...rest } = JSON.parse(unsealed(memoOf(world)))
     const services = [{ ...state.services[0], wanted: "stopped" }]
     const changed = { ...state.changed, voice: 99 }
     const memo = { version: 99, text: JSON.stringify({ ...rest, state: { ...state, services, changed } }) }
@@ -158,7 +160,7 @@ export const schedules = {
     must(memoOf(world).startsWith("{"), "the memo is clear")
     world.kill(1)
     world.start(2)
-    until(world, "the command is known", () => wanted(world, 2) === "stopped")
+    until(world, "the command is known", () => hasCommand(world, 2))
     return world
   },
   "[VL10] a memo under a dropped key costs no failover"() {
@@ -187,13 +189,13 @@ export const schedules = {
     const world = rotatedWithoutSecond()
     world.kill(1)
     world.start(1)
-    until(world, "the command is known", () => wanted(world, 1) === "stopped")
+    until(world, "the command is known", () => hasCommand(world, 1))
     return world
   },
   "[VL9] a node without the key does not act, and leaves the lease to one that has it"() {
     const world = lockedOut()
     world.start(1)
-    until(world, "the command is known", () => wanted(world, 1) === "stopped")
+    until(world, "the command is known", () => hasCommand(world, 1))
     return world
   },
   "[VL9] an operator can discard the memo"() {

@@ -55,6 +55,13 @@ export function lossNow(
     )
   const { view } = node
   const name = nameOf(node, command.node)
+  const inSync = newestSet(node, service)?.nodes ?? []
+  const better = inSync.find((id) => view?.members.includes(id))
+  if (view?.isForced === true && better !== undefined && !inSync.includes(command.node))
+    return refused(
+      "unable",
+      `${nameOf(node, better)} was in sync after ${name} had dropped out; choose that node, or stop its agent first`,
+    )
   const position = view && record && positionOf(node, { service, record, view }, command.node)
   // A disk is never created empty. An operator may have declared it up to date since it gave its position.
   const [first] = service.resources
