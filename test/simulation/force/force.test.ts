@@ -1,7 +1,8 @@
 /** `quorum force` in the simulator. `npm run simulate -- --emergencies` draws more cases. */
+
 import { describe, expect, test } from "vitest"
 import { statusOf } from "../../../node-agent/core/status.ts"
-import { nodeId } from "../../../protocol/units.ts"
+import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
 import { configOf } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"
@@ -101,6 +102,48 @@ test("[FQ8] after a lapse, the returning node's older data is not promoted", () 
   run.world.run(30_000)
   expect(run.world.active("ledger")).toEqual([])
   expect(status(run.world, 1).services[0]?.forked_on).toBe("n2")
+})
+
+test("[FQ8] after a lapse no copy is shown as in sync, and either site's data can be chosen", () => {
+  for (const chosen of [1, 2]) {
+    const run = new EmergencyRun({
+      shape: "two sites",
+      reach: "all",
+      database: "loss-accepted",
+      reboot: "only",
+    })
+    const { world } = run
+    run.fail()
+    run.force()
+    run.reboot()
+    run.bringBack()
+    world.run(30_000)
+    for (const id of [1, 2]) {
+      const { replicas = [], site_loss } = status(world, id).services[0] ?? {}
+      expect(replicas.map(({ in_sync, flaw }) => flaw ?? in_sync)).toEqual([false, false])
+      expect(site_loss?.outcome).toBe("not-survived")
+    }
+    world.command(chosen, {
+      kind: "service-accept-loss",
+      service: serviceName("ledger"),
+      node: nodeId(chosen),
+    })
+    world.runUntil(() => world.active("ledger").length > 0, 60_000)
+    expect(world.active("ledger"), world.answers.at(-1)?.result.message).toEqual([chosen])
+  }
+})
+
+test("[FQ10] a survivor that had dropped out is refused beside one that was in sync", () => {
+  const run = new EmergencyRun({ shape: "half of four", reach: "all", database: "waits" })
+  const { world } = run
+  world.powerOff(3)
+  world.run(30_000)
+  run.fail()
+  world.start(3)
+  world.run(20_000)
+  run.force()
+  world.command(3, { kind: "service-accept-loss", service: serviceName("ledger"), node: nodeId(3) })
+  expect(world.answers.at(-1)?.result.message).toMatch(/^n4 was in sync after n3 had dropped out/)
 })
 
 test("[FQ10] a stale replica is not shown as in sync", () => {

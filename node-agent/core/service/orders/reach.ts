@@ -82,8 +82,11 @@ const missingWords = {
 /** Empty if all nodes have stored the order. */
 export function reachRemarks(node: ServiceState, { missing, isDurable }: Reach): readonly string[] {
   if (missing.length === 0) return []
-  const lacking = [...Map.groupBy(missing, ({ why }) => why)]
-    .map(([why, same]) => `${same.map((each) => nameOf(node, each.node)).join(", ")} (${missingWords[why]})`)
+  const lacking = [...new Set(missing.map(({ why }) => why))]
+    .map((why) => {
+      const names = missing.filter((each) => each.why === why).map((each) => nameOf(node, each.node))
+      return `${names.join(", ")} (${missingWords[why]})`
+    })
     .join(" and ")
   const outlook = isDurable
     ? "no node can take over without getting it first"

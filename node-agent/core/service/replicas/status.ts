@@ -90,15 +90,36 @@ export function replicationStatus(
   const missing = set === undefined ? 0 : missingReplicas(service, set)
   const isWaiting = missing > 0 && primaryHere(node, service, record)?.isOpen === true
   const awaited = isWithoutTicket(node, service) ? [] : unheardSites(node, service)
+  const proof = proofStatus(node, service, record)
+  const replicas = replicasOf(node, service, record, set)
+  const loss = siteLossOf(node, service, now)
+  const isForked = proof.forked_on !== undefined
   return {
-    replicas: replicasOf(node, service, record, set),
-    ...proofStatus(node, service, record),
+    replicas: isForked ? replicas.map(afterFork) : replicas,
+    ...proof,
     last_primary: set?.nodes[0] && nameOf(node, set.nodes[0]),
     writes_wait_for: isWaiting ? missing : undefined,
     stalled: stallOf(node, service),
     awaited_sites: awaited.length > 0 ? awaited : undefined,
     needs_decision: awaited.length > 0 && hasTooFewWords(node, service, awaited) ? true : undefined,
-    site_loss: siteLossOf(node, service, now),
+    site_loss: isForked && loss ? undecided(loss) : loss,
+  }
+}
+
+/** After an undone force there are two histories. Neither has all writes, and neither was rolled back. */
+function afterFork({ flaw, ...replica }: ReplicaStatus): ReplicaStatus {
+  return { ...replica, in_sync: false, ...(flaw === "no-data" && { flaw }) }
+}
+
+function undecided({ site, synchronous }: SiteLoss): SiteLoss {
+  const reason = "an operator has to choose the data to keep"
+  return {
+    site,
+    synchronous,
+    commits_cross_sites: false,
+    outcome: "not-survived",
+    cause: "no-primary",
+    reason,
   }
 }
 
