@@ -89,6 +89,15 @@ const scenes = {
   pair: { file: pair },
   "pair without its spare": { file: pair, done: (world) => world.powerOff(2) },
   "pair without the witness": { file: pair, done: withoutWitness },
+  "forced pair": {
+    file: pair,
+    done(world) {
+      withoutWitness(world)
+      world.powerOff(2)
+      world.run(15_000)
+      world.command(1, { kind: "quorum-force", off: [nodeId(2)] })
+    },
+  },
   "pair with a hung agent": { file: pair, age: 9_000 },
   "pair with nginx": { file: nginxPair },
   "pair without its owner": { file: nginxPair, done: (world) => world.powerOff(1), at: 2 },

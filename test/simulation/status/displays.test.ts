@@ -49,6 +49,7 @@ test.each<[SceneName, VerdictState, Outcome, Whereabouts["runs"], ...string[]]>(
     "the path to the witness has not been confirmed",
   ],
   ["no quorum", "no-rights", "unknown", "nowhere"],
+  ["forced pair", "degraded", "unknown", "here", "quorum is forced on n1"],
   ["all stopped", "healthy", "unknown", "stopped"],
   ["down in maintenance", "service-down", "unknown", "maintenance"],
   ["ready standby site", "healthy", "unknown", "elsewhere", "ready to take over web"],
