@@ -3,12 +3,12 @@
  * Each node that obeys a force sends notices of it. A peer answers with the same notice, or with its outcome.
  */
 
-import { after, elapsed, type Instant, instant, millis, type NodeId } from "../../../protocol/units.ts"
+import { after, elapsed, epoch, type Instant, instant, millis, type NodeId } from "../../../protocol/units.ts"
 import { forcesQuorum } from "../../../protocol/version.ts"
 import { sendBytes } from "../link/send.ts"
 import { sealTo, versionWith } from "../link/session.ts"
 import type { SiteMessage } from "../link/site-messages.ts"
-import { isForced } from "../quorum/force/rules.ts"
+import { isForced, yieldsTicket } from "../quorum/force/rules.ts"
 import { hasQuorum } from "../quorum/rights.ts"
 import { enterGather } from "../ring/membership.ts"
 import { giveUp, isFollowed } from "../service/activations.ts"
@@ -19,7 +19,7 @@ import { asciiJson } from "../step/json.ts"
 import { report } from "../step/notices.ts"
 import { nameOf, persist } from "../step/step.ts"
 import { holderHeard } from "../ticket/reports/status.ts"
-import { boundTo } from "../ticket/site-vote.ts"
+import { boundTo, updateTicket } from "../ticket/site-vote.ts"
 import { holdsTicket, isForeignTicket } from "../ticket/votes.ts"
 import { completeIfDue, dropForce, sharedTickets } from "./end.ts"
 
@@ -133,6 +133,10 @@ export function reportOverlap(step: ServiceStep, { site, anchor, off }: Assertio
 /** At the forced site, the next membership is forced if it has the anchor, and otherwise has no quorum. */
 export function obey(step: ServiceStep, force: Force, since: Instant): void {
   hold(step, force, since)
+  // The force may end before the votes for this site do, and they must not count again then.
+  for (const { ticket, epoch: at, givenUp } of sharedTickets(step.node))
+    if (yieldsTicket(step.node, ticket) && at > givenUp)
+      updateTicket(step.node, ticket, () => ({ epoch: epoch(0), givenUp: at }))
   if (force.site === step.node.self.site) enterGather(step, "quorum-forced", undefined)
 }
 

@@ -94,7 +94,7 @@ const scenes = {
     done(world) {
       withoutWitness(world)
       world.powerOff(2)
-      world.run(15_000)
+      world.run(20_000)
       world.command(1, { kind: "quorum-force", off: [nodeId(2)] })
     },
   },

@@ -146,6 +146,17 @@ test("[FQ10] a survivor that had dropped out is refused beside one that was in s
   expect(world.answers.at(-1)?.result.message).toMatch(/^n4 was in sync after n3 had dropped out/)
 })
 
+test("[FQ5] a site that has yielded does not count its old votes when the force ends", () => {
+  expect(
+    playEmergency({
+      seed: 4910031,
+      shape: "one node of two sites",
+      reach: "nobody",
+      database: "loss-accepted",
+    }),
+  ).toBeUndefined()
+})
+
 test("[FQ10] a stale replica is not shown as in sync", () => {
   const run = new EmergencyRun({ shape: "pair", reach: "all", isBehind: true, database: "waits" })
   run.fail()

@@ -331,7 +331,8 @@ export class World extends Simulator {
     { service, node }: OperatorCommand & { readonly kind: "service-accept-loss" },
   ): void {
     const config = core.config.services.find(({ name }) => name === service)
-    const set = config && newestSet(core, config)
+    // Under a force, the operator also gives up the sets that only absent nodes know (SPEC FQ10).
+    const set = core.view?.isForced ? this.books.newest(service) : config && newestSet(core, config)
     this.books.accept(service, set?.number ?? "0", node)
   }
 
