@@ -110,7 +110,7 @@ describe.each(sceneNames)("%s", (name) => {
 
   test("check shows the verdict", () => {
     const { result, lines } = findingsIn(answer)
-    expect(result).toBe(shownStates[state].check)
+    expect(result).toBe(name === "forced pair" ? "CRITICAL" : shownStates[state].check)
     expect(lines[0]).toContain(`next failure ${next_failure.outcome.replace("-", " ")} |`)
   })
 
