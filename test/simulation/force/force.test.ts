@@ -157,6 +157,13 @@ test("[FQ5] a site that has yielded does not count its old votes when the force 
   ).toBeUndefined()
 })
 
+test.each([
+  { seed: 4910106, reach: "witness", isWitnessLast: true },
+  { seed: 4910124, reach: "nobody", isFalse: true, database: "loss-accepted", reboot: "and-repeat" },
+] as const)("[FQ4] [FQ6] half of a site is forced, and its other half votes: %j", (emergency) => {
+  expect(playEmergency({ ...emergency, shape: "one node of two sites" })).toBeUndefined()
+})
+
 test("[FQ10] a stale replica is not shown as in sync", () => {
   const run = new EmergencyRun({ shape: "pair", reach: "all", isBehind: true, database: "waits" })
   run.fail()
