@@ -53,6 +53,7 @@ describe("as nobody", () => {
     return [
       ...path.split(" ").slice(1),
       ...words.map((word) => (word === "FILE" ? config : "a1")),
+      ...("off" in options ? ["--off", "a1"] : []),
       ...Object.entries(places).flatMap(([name, place]) => (name in options ? [`--${name}`, place] : [])),
     ]
   }
