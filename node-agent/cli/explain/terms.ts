@@ -41,8 +41,7 @@ const cluster: Terms = {
     "An operator keeps services off the node, which still votes. `quorumbeat node online NODE` ends it.",
   orders:
     "What operators have ordered until further notice. An order holds at all sites, and after a restart of all agents.",
-  force:
-    "An operator has asserted that the absent nodes are off (`quorumbeat quorum force`), so their votes are not needed.",
+  force: "An operator has asserted that the absent nodes are off, so their votes are not needed.",
   "membership, ring":
     "The nodes of a site that hear each other and pass a token around. Each new ring has a new id.",
   "ring lease, lease":
