@@ -3,7 +3,7 @@
 import { overview } from "./cli/command-line/overview.ts"
 import { report, runForUser } from "./cli/command-line/run.ts"
 import { loadCommand } from "./cli/commands.ts"
-import { CommandFailure, exitStatus, print } from "./processes/output.ts"
+import { exitStatus, expectedFailure, print } from "./processes/output.ts"
 
 /** The agent's processes. The agent, its supervisor or `doctor` starts them, so the help omits them. */
 const processes: Readonly<Record<string, (parameters: readonly string[]) => Promise<number>>> = {
@@ -24,8 +24,7 @@ async function main([name, ...parameters]: readonly string[]): Promise<number> {
     return await runProcess(parameters)
   } catch (cause) {
     // The agent's processes have their own handling of crashes.
-    if (!(cause instanceof CommandFailure)) throw cause
-    return report(cause)
+    return report(expectedFailure(cause))
   }
 }
 

@@ -9,7 +9,7 @@ export function listOf<Item extends v.GenericSchema>(item: Item, max: number) {
   const tooLong = v.pipe(
     v.array(v.unknown()),
     v.maxLength(max),
-    v.transform((): v.InferOutput<Item>[] => []),
+    v.transform((): readonly v.InferOutput<Item>[] => []),
   )
   return v.lazy((input) => (Array.isArray(input) && input.length > max ? tooLong : list))
 }

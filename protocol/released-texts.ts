@@ -1,6 +1,6 @@
 /**
  * The one file that takes the project's own texts apart. It reads only forms that can no longer change: the
- * sentences of older agents, and the text fields of stored events, histories and audit logs.
+ * sentences of older agents, released answers, and the text fields of stored events, histories and audit logs.
  */
 import type { Remedy } from "./remedy.ts"
 
@@ -84,4 +84,9 @@ const commands =
 /** For the formats of 0.3.0 that have a remedy without its commands: verdicts, and the notes of replicas. */
 export function remedyIn(fix: string): Remedy {
   return { fix, commands: fix.match(commands) ?? undefined }
+}
+
+/** Writes each `LINE:COLUMN:` of the witness's answer as `FILE:LINE:COLUMN:`, on a line of its own. */
+export function withFileName(message: string, path: string): string {
+  return message.replace(/^([^:\n]+:) (?=\d+:\d+: )/, "$1\n").replace(/^(?=\d+:\d+: )/gm, () => `${path}:`)
 }

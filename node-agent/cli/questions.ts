@@ -7,7 +7,7 @@ import type { AskCommand } from "../core/step/events.ts"
 import type { Question } from "../host/control/history/answers.ts"
 import { pollUntil } from "../host/kernel/waiting/poll.ts"
 import { waitingFor } from "../host/kernel/waiting/progress.ts"
-import { CommandFailure } from "../processes/output.ts"
+import { expectedFailure } from "../processes/output.ts"
 import { askCore } from "./agent-client.ts"
 
 type Peer = Pick<NodeStatus["peers"][number], "id" | "name" | "state">
@@ -38,7 +38,6 @@ export async function askNode<Answer extends object>(
     if (!("error" in answer)) return ok(answer)
     return { ...err(`${name}: ${answer.error}`), code: answer.code ?? codeOfAnswer(answer.error) }
   } catch (cause) {
-    if (cause instanceof CommandFailure) return err(cause.message)
-    throw cause
+    return err(expectedFailure(cause).message)
   }
 }

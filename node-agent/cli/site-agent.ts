@@ -2,11 +2,12 @@
  * Finds the agent at which a command with a preview, several steps or a wait does its work (SPEC O9.6).
  * `withAgent` then directs the command's requests there.
  */
+
 import { inflateSync } from "node:zlib"
 import { isUnknownQuestion } from "../../protocol/released-texts.ts"
 import type { StatusAnswer } from "../host/control/api/local-api.ts"
 import { pollUntil } from "../host/kernel/waiting/poll.ts"
-import { CommandFailure, succeeded, warn } from "../processes/output.ts"
+import { ignoreFailure, succeeded, warn } from "../processes/output.ts"
 import { holderFor, nodesToAsk, type Peer, type Unreached, unreachedText } from "../verdict/in-charge.ts"
 import {
   fetchConfiguration,
@@ -72,7 +73,7 @@ export async function agentsAwaiting(
   if (peer === undefined || own.status.ring?.members.includes(peer.name)) return [undefined]
   const sites: (StatusAnswer & { readonly agent?: OtherAgent })[] = [own]
   for (const { name } of own.status.sites.filter(({ state }) => state === "alive")) {
-    const agent = await agentAt(runtimeDirectory, name, ({ id }) => id !== peer.id).catch(orLocal)
+    const agent = await agentAt(runtimeDirectory, name, ({ id }) => id !== peer.id).catch(ignoreFailure)
     if (agent === undefined)
       warn(`site ${name} cannot be asked; if it waits for ${peer.name}, confirm there too`)
     else sites.push({ ...(await agent.status()), agent })
@@ -89,12 +90,6 @@ export async function agentsAwaiting(
   const concerned = able.filter((each) => each === own || each.status.node.site === peer.site)
   const chosen = [...new Set([...waiting, ...concerned])]
   return chosen.length === 0 ? [undefined] : chosen.map(({ agent }) => agent)
-}
-
-/** For `catch`, where the local agent can do the work too, or says itself why it cannot. */
-export function orLocal(cause: unknown): undefined {
-  if (cause instanceof CommandFailure) return undefined
-  throw cause
 }
 
 interface Packed {

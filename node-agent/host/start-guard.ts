@@ -2,10 +2,11 @@
  * Detects whether this machine may be a copy of the node (SPEC CP1, CP2), and notifies the core once that is
  * ruled out: a ring address has appeared, or an operator has moved the node to this machine.
  */
+
 import { readFileSync, readlinkSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import { reasonOf } from "../../protocol/result.ts"
+import { attempt } from "../../protocol/result.ts"
 import type { NodeId } from "../../protocol/units.ts"
 import type { CommandResult, LogFields, LogLevel } from "../core/step/effects.ts"
 import type { StartHold } from "../core/step/start-hold.ts"
@@ -62,13 +63,9 @@ export class StartGuard {
 
   /** A full disk does not prevent the start. The next start tries again. */
   #store(identity: MachineIdentity): string | undefined {
-    try {
-      storeMachine(this.#options.stateDirectory, identity)
-      return undefined
-    } catch (cause) {
-      this.#options.log("warn", "machine-not-stored", { reason: reasonOf(cause) })
-      return reasonOf(cause)
-    }
+    const reason = attempt(() => storeMachine(this.#options.stateDirectory, identity))
+    if (reason !== undefined) this.#options.log("warn", "machine-not-stored", { reason })
+    return reason
   }
 
   #reason(): StartHold | undefined {

@@ -24,6 +24,24 @@ export class CommandFailure extends Error {
   }
 }
 
+/** For `catch`. Anything but a failure of the command is a bug, and is thrown again. */
+export function expectedFailure(cause: unknown): CommandFailure {
+  if (cause instanceof CommandFailure) return cause
+  throw cause
+}
+
+/** For `catch`, where the command goes on without the result. */
+export function ignoreFailure(cause: unknown): undefined {
+  expectedFailure(cause)
+}
+
+/** The failure with a further line that says what to do. A bug stays as it is. */
+export function withNextStep(cause: unknown, advice: string): unknown {
+  return cause instanceof CommandFailure
+    ? new CommandFailure(cause.status, `${cause.message}\n${advice}`)
+    : cause
+}
+
 /** Prints an error and returns the exit status. */
 export function complain(status: number, message: string): number {
   process.stderr.write(`quorumbeat: ${printable(message)}\n`)

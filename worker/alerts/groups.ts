@@ -27,19 +27,12 @@ import { holdsBack, mutedByTime, type Silence, type Suppression, suppression } f
  */
 type Reported = "nothing" | "firing" | "acknowledged" | "explained"
 
-export interface Group {
+export interface Group extends Target {
   readonly key: string
-  readonly receiver: string
-  /** Index of the route; -1 for the default route, which is used if the rules have none. */
-  readonly route: number
-  /** Number of the escalation step; 0 for the route's own receivers. */
-  readonly escalation: number
   /** Id of the first incident, unless another group has it. Part of the dedup key while the group exists. */
   readonly lead: string
   /** By incident id. */
   readonly members: Readonly<Record<string, Reported>>
-  /** End of `group_wait` or of the escalation step's wait. Nothing is sent earlier. */
-  readonly from: WallTime
   /** When to check the group next; `undefined` to check only when an incident changes. */
   readonly lookAt: WallTime | undefined
   /** When the last notification was queued; `undefined` if there was none. */

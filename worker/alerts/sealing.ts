@@ -13,8 +13,9 @@
  * Format: `sealed.1.<key id>.<nonce>.<ciphertext>`, with base64url. `context` names the owner of the secrets
  * and is authenticated, so that the secrets of one cluster cannot be decrypted as those of another.
  */
+
 import * as jose from "jose"
-import { err, ok, type Result } from "../../protocol/result.ts"
+import { err, ok, type Result, tryOr } from "../../protocol/result.ts"
 
 /** The type's name differs between runtimes. */
 type CryptoKey = Awaited<ReturnType<typeof crypto.subtle.importKey>>
@@ -137,10 +138,7 @@ async function derivedKey(witnessKey: string): Promise<SealingKey> {
 /** Decodes base64 with either alphabet. */
 function decoded(text: string): Uint8Array<ArrayBuffer> | undefined {
   if (!/^[A-Za-z0-9+/_-]+={0,2}$/.test(text)) return undefined
-  try {
-    return Uint8Array.from(jose.base64url.decode(text.replaceAll("+", "-").replaceAll("/", "_")))
-  } catch {
-    // The length is invalid for base64.
-    return undefined
-  }
+  const urlSafe = text.replaceAll("+", "-").replaceAll("/", "_")
+  // The length may be invalid for base64.
+  return tryOr(() => Uint8Array.from(jose.base64url.decode(urlSafe)), undefined)
 }

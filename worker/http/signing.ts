@@ -5,7 +5,7 @@
 
 import type { CryptoKey } from "jose"
 import * as jose from "jose"
-import { err, ok, type Result } from "../../protocol/result.ts"
+import { err, ok, type Result, tryOr } from "../../protocol/result.ts"
 import {
   keysType,
   replyType,
@@ -32,12 +32,8 @@ export interface DocumentHeader {
 
 /** Reads the header of a summary, which must name a node of this cluster. */
 export function readHeader(document: string, cluster: string): Result<DocumentHeader, DocumentReason> {
-  let header: jose.ProtectedHeaderParameters
-  try {
-    header = jose.decodeProtectedHeader(document)
-  } catch {
-    return err("document-not-signed")
-  }
+  const header = tryOr(() => jose.decodeProtectedHeader(document), undefined)
+  if (header === undefined) return err("document-not-signed")
   if (typeof header.alg !== "string" || typeof header.kid !== "string") return err("document-not-signed")
   if (header.alg !== signatureAlgorithm) return err("algorithm-not-allowed")
   if (header.typ !== summaryType) return err("type-not-allowed")

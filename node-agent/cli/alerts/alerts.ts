@@ -2,6 +2,7 @@
  * `quorumbeat alerts`: incidents, silences, rules, receivers and deliveries of the cluster at the witness.
  */
 import { printableJson, withOneLineTexts } from "../../../protocol/printable.ts"
+import { withFileName } from "../../../protocol/released-texts.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { type ApiCall, callWitness, type WitnessApi } from "../../host/witness/api.ts"
@@ -20,7 +21,7 @@ import { readDuration, readTime } from "../time.ts"
 import { findWitnessHere, witnessOptions } from "../witness/client.ts"
 import { add, remove } from "./add.ts"
 import { rehearseFile } from "./dry-run.ts"
-import { checkRules, checkRulesAnywhere, putRules, readRulesFile, withFileName } from "./rules-file.ts"
+import { checkRules, checkRulesAnywhere, putRules, readRulesFile } from "./rules-file.ts"
 import * as screen from "./screen.ts"
 
 const byOption = {

@@ -56,8 +56,3 @@ export async function putRules(api: WitnessApi, text: string): Promise<Result<un
   if (answer.kind === "ok") noteChange(Object(answer.value).changed !== false)
   return answer
 }
-
-/** Writes each `LINE:COLUMN:` of the witness's answer as `FILE:LINE:COLUMN:`, on a line of its own. */
-export function withFileName(message: string, path: string): string {
-  return message.replace(/^([^:\n]+:) (?=\d+:\d+: )/, "$1\n").replace(/^(?=\d+:\d+: )/gm, () => `${path}:`)
-}

@@ -2,17 +2,18 @@
  * Applies the steps of a change. Each step is sent to the cluster together with the later ones, so the
  * command only speeds the change up and reports its progress (SPEC LC23).
  */
+
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { ClusterConfig, NextStep } from "../../../protocol/configuration/cluster.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { documentOf, readDocument } from "../../host/files/configuration-document.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { CommandFailure, failure, print } from "../../processes/output.ts"
+import { CommandFailure, failure, ignoreFailure, print } from "../../processes/output.ts"
 import { holderFor } from "../../verdict/in-charge.ts"
 import type { OtherAgent } from "../agent-client.ts"
 import { uninterrupted } from "../interruption.ts"
-import { agentAt, orLocal } from "../site-agent.ts"
+import { agentAt } from "../site-agent.ts"
 import { nameBlocked } from "./absent-owners.ts"
 import { orderWithStops, readNote, removeNote, startNoted, writeNote } from "./older-agents.ts"
 import { awaitQuorum, awaitStep, type Order, orderStep } from "./ordering.ts"
@@ -50,7 +51,7 @@ export async function agentForSteps(
     .flatMap((step) => stoppable(step, destroyed))
     .flatMap((name) => holderFor(status, first.from, name) ?? [])
   const site = first.change.site ?? (holders.includes(status.node.site) ? undefined : holders[0])
-  return agentAt(runtimeDirectory, site, stays).catch(orLocal)
+  return agentAt(runtimeDirectory, site, stays).catch(ignoreFailure)
 }
 
 /** Resolves when the last step is active. Without steps, it cleans up after an interrupted command. */

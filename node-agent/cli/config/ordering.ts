@@ -7,7 +7,7 @@ import type { NodeStatus } from "../../core/status.ts"
 import { documentOf } from "../../host/files/configuration-document.ts"
 import { pollUntil } from "../../host/kernel/waiting/poll.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { CommandFailure, failure, print } from "../../processes/output.ts"
+import { failure, print, withNextStep } from "../../processes/output.ts"
 import { afterOtherChange, askCore, fetchFreshStatus, fetchStatus, Refusal } from "../agent-client.ts"
 import type { Step } from "./steps.ts"
 
@@ -83,9 +83,8 @@ async function afterStops(order: Order): Promise<void> {
 async function untilActive({ step, runtimeDirectory }: Order, before: NodeStatus["events"]): Promise<void> {
   for (;;) {
     const status = await freshStatus(runtimeDirectory).catch((cause: unknown) => {
-      if (!(cause instanceof CommandFailure)) throw cause
       const outcome = "the other nodes will complete or abandon the change, and restart the services"
-      throw new CommandFailure(cause.status, `${cause.message}\n${outcome}`)
+      throw withNextStep(cause, outcome)
     })
     if (announceActive(step, status)) return
     const abandoned = status.events.findLast(
@@ -99,12 +98,10 @@ async function untilActive({ step, runtimeDirectory }: Order, before: NodeStatus
 
 /** For a step that another site orders. False if it has not done so in time. */
 export async function awaitStep({ step, runtimeDirectory, timeout }: Order): Promise<boolean> {
-  return waitingFor(`another site to apply version ${step.to.version}`, async () => {
-    const deadline = performance.now() + timeout
-    while (!announceActive(step, await freshStatus(runtimeDirectory)))
-      if (performance.now() > deadline) return false
-    return true
-  })
+  const isActive = async (): Promise<boolean> => announceActive(step, await freshStatus(runtimeDirectory))
+  return waitingFor(`another site to apply version ${step.to.version}`, () =>
+    pollUntil(isActive, Boolean, timeout, 0),
+  )
 }
 
 /** Prints a message if the step is active or superseded. Throws if another change took its version. */

@@ -1,8 +1,9 @@
 /** A change is active when this site has ordered it. The other sites follow, unless something is wrong. */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NodeStatus } from "../../core/status.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { CommandFailure, print } from "../../processes/output.ts"
+import { ignoreFailure, print } from "../../processes/output.ts"
 import { fetchStatus } from "../agent-client.ts"
 
 /** Time in ms for a site to store a configuration, form a ring and send its next heartbeat. */
@@ -42,10 +43,5 @@ function warningFor(
 
 /** None if the agent has exited, because the change removed its node. */
 async function sitesNow(runtimeDirectory: string): Promise<NodeStatus["sites"]> {
-  try {
-    return (await fetchStatus(runtimeDirectory)).status.sites
-  } catch (cause) {
-    if (cause instanceof CommandFailure) return []
-    throw cause
-  }
+  return (await fetchStatus(runtimeDirectory).catch(ignoreFailure))?.status.sites ?? []
 }

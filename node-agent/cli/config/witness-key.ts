@@ -1,9 +1,10 @@
 /** Checks that the witness really has the key that a changed configuration names (SPEC LC20). */
+
 import { changesWitnessKey, urlAt } from "../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { fetchWitnessKeys, type KeysOfWitness } from "../../host/witness/keys.ts"
-import { CommandFailure, failure } from "../../processes/output.ts"
+import { failure, withNextStep } from "../../processes/output.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { trustAuthority } from "../witness/authority.ts"
 import type { Step } from "./steps.ts"
@@ -22,9 +23,8 @@ export async function refuseForeignKey({ from, to }: Step, runtimeDirectory: str
   if (next === undefined || !changesWitnessKey(from, to)) return
   const { site } = (await fetchStatus(runtimeDirectory)).status.node
   const { all: keys } = await witnessKeysOf(from, site).catch((cause: unknown) => {
-    if (!(cause instanceof CommandFailure)) throw cause
     const advice = "To replace a witness that was set up again: quorumbeat witness add INVITATION --replace"
-    throw new CommandFailure(cause.status, `${cause.message}\n${advice}`)
+    throw withNextStep(cause, advice)
   })
   if (!keys.includes(next))
     throw failure(

@@ -1,4 +1,5 @@
 /** Serves the dashboard of this node to signed-in browsers. */
+
 import { readFile } from "node:fs/promises"
 import type { Server } from "node:http"
 import { join } from "node:path"
@@ -12,7 +13,7 @@ import { answered, html, isOwnPage, secured } from "../../../worker/dashboard/re
 import type { View } from "../../../worker/dashboard/view.ts"
 import { type Connection, serveWith } from "../../host/http/fetch-handler.ts"
 import { createHttpServer } from "../../host/http/http-server.ts"
-import { CommandFailure, complain, exitStatus } from "../../processes/output.ts"
+import { CommandFailure, complain, exitStatus, expectedFailure } from "../../processes/output.ts"
 import { type Operations, pageWithButton } from "./operations.ts"
 import type { Sessions } from "./sessions.ts"
 import { type LivePage, livePages, type PageName, type Views } from "./views.ts"
@@ -139,8 +140,7 @@ async function refusalOf(
     const view = await views.live(name, "fresh")
     return offers(draw(view.page, view.now), JSON.stringify(request), basis) ? undefined : situationChanged
   } catch (cause) {
-    if (cause instanceof CommandFailure) return cause.message
-    throw cause
+    return expectedFailure(cause).message
   }
 }
 

@@ -3,7 +3,13 @@
 import { existsSync } from "node:fs"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { CommandFailure, exitStatus, printJson, usageFailure } from "../../processes/output.ts"
+import {
+  CommandFailure,
+  exitStatus,
+  expectedFailure,
+  printJson,
+  usageFailure,
+} from "../../processes/output.ts"
 import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
 import { paint, printColoured } from "../colour.ts"
@@ -68,7 +74,8 @@ ${definitions(Object.entries(groups).map(([group, all]) => [group, all.map(({ id
       return printRows(await corosyncRows(chosen, socket), values.only, output)
     }
     const node = values["before-join"] ? undefined : nodeIn(values.config, values.node)
-    const answer = await fetchStatus(values["runtime-dir"]).catch(agentFailure)
+    // Without the agent the checks still run, and the `agent` check reports it.
+    const answer = await fetchStatus(values["runtime-dir"]).catch(expectedFailure)
     const agent = answer instanceof CommandFailure ? undefined : answer
     const rows = await rowsOf(
       chosen,
@@ -114,7 +121,7 @@ function printRows(rows: readonly Row[], only: readonly string[], output: Output
 }
 
 async function corosyncRows(chosen: readonly Check[], socket: string): Promise<readonly Row[]> {
-  const corosync = await askService(socket).catch(agentFailure)
+  const corosync = await askService(socket).catch(expectedFailure)
   const known = { node: undefined, agent: undefined, stateDirectory: defaultPaths.qnetdState, corosync }
   const applying = chosen.filter(
     (check) => corosyncChecks.includes(check) || sharedWithCorosync.includes(check.id),
@@ -145,12 +152,6 @@ function printAll(all: readonly NodeFindings[], output: Output): number {
   const hasPassed = ({ rows }: NodeFindings): boolean =>
     typeof rows !== "string" && rows.every(({ verdict }) => verdict !== "fail")
   return all.every(hasPassed) ? exitStatus.done : exitStatus.failed
-}
-
-/** If the agent is unreachable, the checks run without it and the `agent` check reports that. */
-function agentFailure(cause: unknown): CommandFailure {
-  if (!(cause instanceof CommandFailure)) throw cause
-  return cause
 }
 
 function nodeIn(path: string, name: string | undefined): Machine["node"] {

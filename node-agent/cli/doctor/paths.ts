@@ -1,8 +1,9 @@
 /** The network paths from this node to its peers, and what the agent's pings show about them. */
+
 import type { NodeConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
 import type { Echo } from "../../core/step/effects.ts"
-import { CommandFailure } from "../../processes/output.ts"
+import { expectedFailure } from "../../processes/output.ts"
 import { pingOnce } from "../ping/series.ts"
 import type { Machine } from "./machine.ts"
 
@@ -76,8 +77,7 @@ async function probePeer(
 ): Promise<readonly ProbedPath[]> {
   const ping = (size: number): ReturnType<typeof pingOnce> =>
     pingOnce({ runtimeDirectory, node: peer.id, size }).catch((cause: unknown) => {
-      if (cause instanceof CommandFailure) return { refusal: cause.message }
-      throw cause
+      return { refusal: expectedFailure(cause).message }
     })
   let probed: readonly ProbedPath[] = paths.map((path) => ({ ...path, sent: 0, small: 0, full: 0 }))
   const refused = (refusal: string): readonly ProbedPath[] => probed.map((path) => ({ ...path, refusal }))

@@ -7,13 +7,13 @@ import type { CloneStatus } from "../../core/service/clones.ts"
 import type { NodeStatus, ServiceEntry } from "../../core/status.ts"
 import { type FlightRecord, parseFlightRecord } from "../../host/flight/record.ts"
 import { lastTakeover, type Takeover } from "../../host/flight/takeover.ts"
-import { failure, succeeded } from "../../processes/output.ts"
+import { failure, ignoreFailure, succeeded } from "../../processes/output.ts"
 import { doubtBetweenSites } from "../../verdict/links.ts"
 import { checkLines } from "../../verdict/services/checks.ts"
 import { idleAtHolder, standbyLines, standbysIn } from "../../verdict/whereabouts.ts"
 import { duration, timeText } from "../../verdict/words.ts"
 import { keepRecordAt } from "../agent-client.ts"
-import { agentFor, orLocal } from "../site-agent.ts"
+import { agentFor } from "../site-agent.ts"
 
 export interface Where {
   readonly runtimeDirectory: string
@@ -27,7 +27,8 @@ export async function explainService(
   { runtimeDirectory, stateDirectory }: Where,
   at: number | undefined,
 ): Promise<readonly string[]> {
-  const holder = at === undefined ? await agentFor(runtimeDirectory, service.name).catch(orLocal) : undefined
+  const holder =
+    at === undefined ? await agentFor(runtimeDirectory, service.name).catch(ignoreFailure) : undefined
   const there = (await holder?.status())?.status
   const entry = there?.services.find(({ name }) => name === service.name)
   const lines = at === undefined ? currentLines(status, service) : []

@@ -1,14 +1,15 @@
 /** What the commands that work on the instances of a service with replicas share. */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import type { ServiceEntry } from "../../core/status.ts"
 import type { InstanceAnswer } from "../../host/control/api/instance-requests.ts"
 import type { JobKind, JobsReport } from "../../host/control/services/replica/instance-jobs.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { failure, print, succeeded, usageFailure } from "../../processes/output.ts"
+import { failure, ignoreFailure, print, succeeded, usageFailure } from "../../processes/output.ts"
 import { askOwnNode, fetchStatus, OlderAgent, type OtherAgent, withAgent } from "../agent-client.ts"
 import { askNode } from "../questions.ts"
-import { agentFor, orLocal } from "../site-agent.ts"
+import { agentFor } from "../site-agent.ts"
 import { operatorName } from "./name.ts"
 
 export type Replica = NonNullable<ServiceEntry["replicas"]>[number]
@@ -34,7 +35,7 @@ export class Instances {
 
   /** The service in a status that is newer than this call, if possible from the site that runs it. */
   async service(): Promise<ServiceEntry> {
-    this.#holder ??= agentFor(this.runtimeDirectory, this.name).catch(orLocal)
+    this.#holder ??= agentFor(this.runtimeDirectory, this.name).catch(ignoreFailure)
     const holder = await this.#holder
     const from = performance.now()
     for (; performance.now() - from < silenceMax; await sleep(poll)) {

@@ -1,13 +1,14 @@
 /** On a terminal and on the dashboard, a move waits for the switchover, and says where the service runs. */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ServiceEntry } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
-import { CommandFailure, exitStatus, failure } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, failure, ignoreFailure } from "../../processes/output.ts"
 import { logAdvice } from "../../verdict/advice/advice.ts"
 import { judge } from "../../verdict/verdict.ts"
 import { fetchStatus, withAgent } from "../agent-client.ts"
 import { freshStatus } from "../config/ordering.ts"
-import { agentAt, orLocal } from "../site-agent.ts"
+import { agentAt } from "../site-agent.ts"
 
 /** In ms. It covers the stop on one node and the start on another, for most services. */
 const timeout = 60_000
@@ -32,7 +33,7 @@ export async function watchMove(
   if (command.kind !== "service-move") return undefined
   const own = (await fetchStatus(runtimeDirectory)).status
   const target = [own.node, ...own.peers].find(({ id }) => id === command.to)
-  const agent = await agentAt(runtimeDirectory, target?.site).catch(orLocal)
+  const agent = await agentAt(runtimeDirectory, target?.site).catch(ignoreFailure)
   const { node, services, rights } = (await agent?.status())?.status ?? own
   const before = services.find(({ name }) => name === command.service)
   if (before === undefined || before.maintenance || target?.site !== node.site) return undefined

@@ -1,5 +1,7 @@
 /** The operator's name for the history. It is never used for authorization. */
+
 import { userInfo } from "node:os"
+import { tryOr } from "../../../protocol/result.ts"
 
 /** Set by programs that run commands on behalf of a user. */
 export const operatorVariable = "QUORUMBEAT_OPERATOR"
@@ -7,10 +9,6 @@ export const operatorVariable = "QUORUMBEAT_OPERATOR"
 export function operatorName(): string {
   const named = process.env[operatorVariable] ?? process.env.SUDO_USER
   if (named !== undefined && named !== "") return named
-  try {
-    return userInfo().username
-  } catch {
-    // The user has no entry in the user database, as in some containers.
-    return `user ${process.getuid?.() ?? "?"}`
-  }
+  // In some containers, the user has no entry in the user database.
+  return tryOr(() => userInfo().username, `user ${process.getuid?.() ?? "?"}`)
 }

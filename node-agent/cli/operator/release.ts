@@ -10,7 +10,7 @@ import { type NodeId, serviceName } from "../../../protocol/units.ts"
 import type { ServiceEntry } from "../../core/status.ts"
 import { pollUntil } from "../../host/kernel/waiting/poll.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { CommandFailure, failure, print } from "../../processes/output.ts"
+import { failure, print, withNextStep } from "../../processes/output.ts"
 import { askCore, commandAgent, fetchConfiguration, fetchStatus, Refusal } from "../agent-client.ts"
 import type { NodeCopy } from "../config/preview/copies.ts"
 import { agentAt } from "../site-agent.ts"
@@ -59,9 +59,8 @@ export async function removeWithReplicas(
     for (const line of stateLines(await settled(look), released)) print(line)
     return status
   } catch (cause) {
-    if (!(cause instanceof CommandFailure)) throw cause
     const next = `${name} may be stopped now. Repeat the command, or keep the service: quorumbeat service start ${name}`
-    throw new CommandFailure(cause.status, `${cause.message}\n${next}`)
+    throw withNextStep(cause, next)
   }
 }
 

@@ -1,4 +1,5 @@
 /** Changes Corosync's configuration file by Corosync's and Proxmox's rules, and reloads it. */
+
 import { spawnSync } from "node:child_process"
 import {
   mkdirSync,
@@ -13,7 +14,7 @@ import {
 import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { codeOf, type Result, reasonOf } from "../../../protocol/result.ts"
+import { attempt, codeOf, type Result, reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { failure, orFail, succeeded } from "../../processes/output.ts"
@@ -84,7 +85,7 @@ function write(path: string, text: string): void {
 
 async function lockProxmox(): Promise<void> {
   return waitingFor("another command to release the lock on corosync.conf", async () => {
-    for (let attempt = 0; attempt < lockAttempts; attempt++) {
+    for (let tries = 0; tries < lockAttempts; tries++) {
       try {
         mkdirSync(dirname(proxmoxLock), { recursive: true })
         mkdirSync(proxmoxLock)
@@ -95,12 +96,8 @@ async function lockProxmox(): Promise<void> {
             `${proxmoxLock}: ${reasonOf(cause)}; /etc/pve is writable only for root, and with quorum`,
           )
       }
-      try {
-        // Proxmox takes this as a request to remove the lock if it has expired.
-        utimesSync(proxmoxLock, 0, 0)
-      } catch {
-        // The lock is still valid, or was just released.
-      }
+      // Proxmox takes this as a request to remove an expired lock. It fails for a valid or released one.
+      attempt(() => utimesSync(proxmoxLock, 0, 0))
       await sleep(1_000)
     }
     throw failure(`another command is changing corosync.conf (${proxmoxLock}); try again in two minutes`)

@@ -14,7 +14,7 @@ import type { ServicePlacement } from "../../host/control/api/rehearsal.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import type { Survey, Trip } from "../../preview/rehearsal.ts"
 import { ticketObstacles } from "../../preview/ticket-move.ts"
-import { CommandFailure } from "../../processes/output.ts"
+import { expectedFailure } from "../../processes/output.ts"
 import { duration, shownReason } from "../../verdict/words.ts"
 import { askCore, fetchStatus, Refusal } from "../agent-client.ts"
 import { findNode } from "../operator/commands.ts"
@@ -75,8 +75,7 @@ export class RoundTrip {
     try {
       await waitingFor("the services to switch over", () => this.#goOut())
     } catch (cause) {
-      if (!(cause instanceof CommandFailure)) throw cause
-      this.#fail(cause.message)
+      this.#fail(expectedFailure(cause).message)
     }
     if (this.#before.length === 0) return this.#left
     const left = await waitingFor("the services to return", () => this.#comeBack())
@@ -229,8 +228,7 @@ export class RoundTrip {
         const hasOrdered = isHeld ? await this.#moveHome(open) : await this.#recallTicket(seen)
         if (hasOrdered) retryAt = performance.now() + retryInterval
       } catch (cause) {
-        if (!(cause instanceof CommandFailure)) throw cause
-        left = [`the placement is unknown: ${cause.message}`]
+        left = [`the placement is unknown: ${expectedFailure(cause).message}`]
         await sleep(retryInterval)
       }
     }

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { withOneLineTexts } from "../../../protocol/printable.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { CommandFailure, exitStatus, print, printJson } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, ignoreFailure, print, printJson } from "../../processes/output.ts"
 import { judge, verdictStatus } from "../../verdict/verdict.ts"
 import { agentOption, fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { printColoured } from "../colour.ts"
@@ -67,12 +67,7 @@ export const status = command("status", {
 
 /** Without the configuration, the status is still shown, and says that the resources are unknown. */
 async function configurationAt(runtimeDirectory: string): Promise<ClusterConfig | undefined> {
-  try {
-    return withOneLineTexts(await fetchConfiguration(runtimeDirectory))
-  } catch (cause) {
-    if (cause instanceof CommandFailure) return undefined
-    throw cause
-  }
+  return await fetchConfiguration(runtimeDirectory).then(withOneLineTexts, ignoreFailure)
 }
 
 /** An unreachable agent may come back, so `--watch` continues. */

@@ -8,7 +8,7 @@ import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { addReceiver, countReceivers } from "../../host/witness/receivers.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
-import { CommandFailure, exitStatus, failure, print, succeeded, warn } from "../../processes/output.ts"
+import { exitStatus, failure, print, succeeded, warn, withNextStep } from "../../processes/output.ts"
 import { agentOption, askCore, fetchConfiguration } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -112,9 +112,9 @@ async function finishInterrupted(url: string, runtimeDirectory: string): Promise
 
 async function withRepeatAdvice(cause: unknown, runtimeDirectory: string): Promise<never> {
   const active = await fetchConfiguration(runtimeDirectory).catch(() => undefined)
-  if (!(cause instanceof CommandFailure) || active?.nextStep === undefined) throw cause
+
   const advice = "repeat this command in any case: until then, the nodes do not trust the new witness"
-  throw new CommandFailure(cause.status, `${cause.message}\n${advice}`)
+  throw active?.nextStep === undefined ? cause : withNextStep(cause, advice)
 }
 
 /** In ms. A member of an earlier release first posts 20 s after a change. */

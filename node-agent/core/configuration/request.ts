@@ -2,6 +2,7 @@
  * A change that an operator requested on this node (SPEC LC1, LC24): the command, any service stops, the
  * proposal, and the answer. `change.ts` covers what the ring does with a proposal.
  */
+
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import { configChange } from "../../../protocol/configuration/change/change.ts"
 import { after, elapsed, type Instant, type Millis, millis, ringKey } from "../../../protocol/units.ts"
@@ -12,6 +13,7 @@ import type { CommandResult } from "../step/effects.ts"
 import { refused } from "../step/effects.ts"
 import type { ConfigureCommand } from "../step/events.ts"
 import { report } from "../step/notices.ts"
+import { answer } from "../step/step.ts"
 import { refusalOfRenewed, votesEnded } from "./destroyed.ts"
 import { isHeld, refusalOfHold, releaseHolds, stopTimeout } from "./holds.ts"
 import { isStoppedByOperator, refusalOf, replacedHere } from "./preconditions.ts"
@@ -162,10 +164,6 @@ function finish(step: ChangeStep): void {
   const late = `not active in time; it may still take effect${awaited ? `, and waits for ${awaited}` : ""}`
   const message = other ? "another change was applied first" : late
   endRequest(step, request, refused(other ? "superseded" : "timeout", message))
-}
-
-function answer(step: ChangeStep, request: number | undefined, result: CommandResult): void {
-  if (request !== undefined) step.effects.push({ kind: "answer-operator", request, result })
 }
 
 export function nextRequestWork(node: ChangeState): Instant | undefined {

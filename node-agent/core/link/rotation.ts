@@ -9,7 +9,6 @@
 
 import { after, elapsed, type Instant, millis, type NodeId } from "../../../protocol/units.ts"
 import { rotatesKeys } from "../../../protocol/version.ts"
-import type { CommandResult } from "../step/effects.ts"
 import { refused } from "../step/effects.ts"
 import { report } from "../step/notices.ts"
 import {
@@ -19,7 +18,7 @@ import {
   type RingKeys,
   ringKeyId,
 } from "../step/ring-keys.ts"
-import { log, upcoming } from "../step/step.ts"
+import { answer, log, upcoming } from "../step/step.ts"
 import { hearsKey, noteLacking, replaceKeyRing, versionWith } from "./session.ts"
 import type { KeyRing } from "./session-state.ts"
 import { type SiteMessage, sendSiteMessage } from "./site-messages.ts"
@@ -289,8 +288,4 @@ export function onRingKeysFailed(step: LinksStep, reason: string): void {
 
 function update(node: LinksState, change: Partial<Rotation>): void {
   node.rotation = { ...node.rotation, ...change }
-}
-
-function answer(step: LinksStep, request: number, result: CommandResult): void {
-  step.effects.push({ kind: "answer-operator", request, result })
 }

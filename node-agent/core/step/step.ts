@@ -5,7 +5,7 @@ import type { HealthEntry } from "../../../protocol/frames/health.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import { earlier, type Instant, type WallTime } from "../../../protocol/units.ts"
 import type { DurableRecord, DurableState } from "./durable.ts"
-import type { LogFields, LogLevel, NodeEffect } from "./effects.ts"
+import type { CommandResult, LogFields, LogLevel, NodeEffect } from "./effects.ts"
 import type { StepState } from "./state.ts"
 
 export interface Step<State = StepState> {
@@ -101,4 +101,9 @@ export function beginStep(node: StepState, now: Instant): void {
 /** Returns the id as text if the node is no longer configured. */
 export function nameOf({ config }: Pick<StepState, "config">, id: NodeId): string {
   return config.nodes.find((each) => each.id === id)?.name ?? String(id)
+}
+
+/** Answers an operator's request, if one waits. */
+export function answer(step: Step, request: number | undefined, result: CommandResult): void {
+  if (request !== undefined) step.effects.push({ kind: "answer-operator", request, result })
 }

@@ -2,11 +2,12 @@
  * The common socket of one link. It sends all of the link's traffic, and receives from every source that has
  * no dedicated socket. After an error it is closed and reopened.
  */
+
 import { type BindOptions, createSocket, type RemoteInfo, type Socket } from "node:dgram"
 import { isIPv6 } from "node:net"
 import { unzoned } from "../../../protocol/configuration/address.ts"
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
-import { codeOf } from "../../../protocol/result.ts"
+import { attempt, codeOf } from "../../../protocol/result.ts"
 import type { LinkId } from "../../core/step/events.ts"
 import type { InterfaceId } from "../kernel/interface-watch.ts"
 import {
@@ -185,9 +186,6 @@ function literalLookup(type: "udp4" | "udp6") {
 }
 
 function growReceiveBuffer(socket: Socket): void {
-  try {
-    socket.setRecvBufferSize(socketBufferBytes)
-  } catch {
-    // The default buffer holds a few hundred frames, which is enough unless the loop hangs.
-  }
+  // If this fails, the default buffer holds a few hundred frames, which is enough unless the loop hangs.
+  attempt(() => socket.setRecvBufferSize(socketBufferBytes))
 }

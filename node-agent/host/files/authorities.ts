@@ -3,21 +3,18 @@
  * setting and not part of the cluster configuration. The witness signs its replies with its own key, so this
  * file protects against eavesdropping, not against a fake witness.
  */
+
 import { X509Certificate } from "node:crypto"
 import { readFileSync } from "node:fs"
-import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
+import { caught, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 
 const certificates = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
 
 /** Returns the certificates as PEM. An error is one line that names the file. */
 export function readAuthorities(path: string): Result<readonly string[], string> {
-  let text: string
-  try {
-    text = readFileSync(path, "latin1")
-  } catch (cause) {
-    return err(`${path}: ${reasonOf(cause)}`)
-  }
-  const found = text.match(certificates) ?? []
+  const text = caught(path, () => readFileSync(path, "latin1"))
+  if (text.kind === "error") return text
+  const found = text.value.match(certificates) ?? []
   if (found.length === 0)
     return err(`${path}: contains no PEM certificate (expected -----BEGIN CERTIFICATE-----)`)
   for (const [index, certificate] of found.entries()) {

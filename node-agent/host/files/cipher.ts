@@ -5,10 +5,12 @@
  * a stream object, which costs several times as much as the encryption. So the agent keeps one context of
  * OpenSSL's EVP interface, which Node exports for addons, and uses `node:crypto` where it cannot call that.
  */
+
 import { createCipheriv, createDecipheriv, type KeyObject } from "node:crypto"
 import { assert } from "../../../protocol/assert.ts"
 import { room } from "../../../protocol/bytes.ts"
 import { sealTagBytes } from "../../../protocol/frames/datagram.ts"
+import { tryOr } from "../../../protocol/result.ts"
 import { int32, type Native } from "../kernel/native.ts"
 
 /** The caller guarantees a key of 32 bytes, a nonce of 12, and that `sealed` is not shorter than a tag. */
@@ -20,12 +22,9 @@ export interface Cipher {
 }
 
 export function fastestCipher(native: Native | undefined): Cipher {
-  try {
-    return native?.declareInNode === undefined ? nodeCipher : evpCipher(native.declareInNode)
-  } catch {
-    // This build of Node does not export OpenSSL.
-    return nodeCipher
-  }
+  const declare = native?.declareInNode
+  // Some builds of Node do not export OpenSSL.
+  return declare === undefined ? nodeCipher : tryOr(() => evpCipher(declare), nodeCipher)
 }
 
 const algorithm = "aes-256-gcm"

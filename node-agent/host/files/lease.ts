@@ -16,12 +16,13 @@
  * If its file cannot be written, a service loses its right even though the node still holds it (SPEC H20).
  * `LeaseFiles` therefore reports when write failures start and stop, even while no service is running.
  */
+
 import { mkdirSync, readdirSync, rmSync, statfsSync } from "node:fs"
 import { rm } from "node:fs/promises"
 import { dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { codeOf, reasonOf } from "../../../protocol/result.ts"
+import { attempt, codeOf, reasonOf } from "../../../protocol/result.ts"
 import {
   type AdjustedInstant,
   adjustedInstant,
@@ -110,12 +111,9 @@ export function closeLeases(directory: string, services: readonly ServiceName[])
       removeQuietly(join(directory, name))
   for (const service of services) {
     const path = leaseFilePath(directory, service)
-    try {
-      replaceFileNow(path, leaseText(closed), replacement)
-    } catch {
-      // Deleting the file has the same effect, and works even on a full disk.
-      rmSync(path, { force: true })
-    }
+    const reason = attempt(() => replaceFileNow(path, leaseText(closed), replacement))
+    // Deleting the file has the same effect, and works even on a full disk.
+    if (reason !== undefined) rmSync(path, { force: true })
   }
 }
 

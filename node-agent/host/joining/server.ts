@@ -3,6 +3,7 @@
  * that they know the invitation's secret, so neither needs a certificate, and no third party can read the
  * ring key in transit. The invitation is bound to the first machine that asks for the file (SPEC LC29).
  */
+
 import { generateKeyPairSync } from "node:crypto"
 import type { Server, ServerResponse } from "node:http"
 import type { Socket } from "node:net"
@@ -15,7 +16,7 @@ import { createHttpServer, type HttpService, type ReceivedRequest } from "../htt
 import { wallNow } from "../kernel/clock.ts"
 import type { VirtualIp } from "../kernel/machine-addresses.ts"
 import { type FarEnd, hostPlace } from "./far-end.ts"
-import { bracketed, type NewNode } from "./new-node.ts"
+import { bracketed, type NewNode, newNode } from "./new-node.ts"
 import { inZoneOf, type Place, sendProbe } from "./reach.ts"
 
 /** TLS 1.2, because Node has no pre-shared keys for later versions. ECDHE gives forward secrecy. */
@@ -106,15 +107,6 @@ export interface Host {
   readonly admit: (node: NewNode) => Promise<Result<Admission, string>>
 }
 
-const newNode = v.object({
-  name: v.string(),
-  site: v.string(),
-  links: v.array(v.string()),
-  wan: v.optional(v.string()),
-  wanBind: v.optional(v.string()),
-  publicKey: v.string(),
-  acceptsWatchdog: v.optional(v.boolean()),
-})
 const pathTest = v.object({ index: v.number(), to: hostPlace })
 const probe = v.object({
   host: v.optional(v.string()),
@@ -187,10 +179,10 @@ export class JoinServer {
         return this.#host.testPath(index, to)
       }
       case "POST /plan": {
-        const { wan, ...node } = v.parse(v.omit(newNode, ["publicKey"]), JSON.parse(body))
+        const node = v.parse(v.omit(newNode, ["publicKey"]), JSON.parse(body))
         // The machine creates its key only when it joins.
         const publicKey = String(generateKeyPairSync("ed25519").publicKey.export({ format: "jwk" }).x)
-        const plan = await this.#host.plan({ ...node, wan, publicKey, acceptsWatchdog: true })
+        const plan = await this.#host.plan({ ...node, publicKey, acceptsWatchdog: true })
         this.#bind(node.name, remoteAddress)
         return plan
       }
@@ -234,11 +226,11 @@ export class JoinServer {
     await sendProbe(inZoneOf(own, { host: place.host, port }), own.host)
   }
 
-  async #admit({ wan, ...node }: v.InferOutput<typeof newNode>): Promise<Admission> {
+  async #admit(node: NewNode): Promise<Admission> {
     if (this.#admitted?.publicKey === node.publicKey) return this.#admitted.admission
     if (this.#admitted !== undefined)
       throw new Error("this invitation has already been used; create a new one with `quorumbeat invite`")
-    const admission = this.#host.admit({ ...node, wan }).then((result) => {
+    const admission = this.#host.admit(node).then((result) => {
       if (result.kind === "error") throw new Error(result.error)
       return result.value
     })

@@ -29,6 +29,7 @@ import {
   type PrefixedAddress,
 } from "./interface.ts"
 import type { Native } from "./native.ts"
+import { unlessRefused } from "./native.ts"
 import {
   acknowledgeFlag,
   askRoute,
@@ -42,7 +43,6 @@ import {
   netlinkMessage,
   numberAttribute,
   requestFlag,
-  unlessGone,
 } from "./netlink.ts"
 import { anywhere, routeTo } from "./routes.ts"
 
@@ -124,10 +124,8 @@ export function gatewayOf(native: Native, on: NetworkInterface, address: string)
 /** Removes this address and no other. Succeeds if the address is not there. Throws `NativeFailure`. */
 export function removeAddress(native: Native, on: NetworkInterface, address: PrefixedAddress): void {
   const remove = (): void => ask(native, deleteAddress, requestFlag | acknowledgeFlag, on, address, [])
-  unlessGone(["EADDRNOTAVAIL", "ENODEV"], () => {
-    if (address.address.includes(":")) remove()
-    else keepingSecondaries(native, on, remove)
-  })
+  const isIpv6 = address.address.includes(":")
+  unlessRefused(isIpv6 ? remove : () => keepingSecondaries(native, on, remove), ["EADDRNOTAVAIL", "ENODEV"])
 }
 
 /**
@@ -196,7 +194,7 @@ export function dropWaiting(native: Native, on: NetworkInterface, address: strin
     if (destination === undefined) continue
     const parts = [header(), attribute(destinationAttribute, destination)]
     const request = netlinkMessage(deleteNeighbour, requestFlag | acknowledgeFlag, parts)
-    unlessGone(["ENOENT"], () => askRoute(native, request))
+    unlessRefused(() => askRoute(native, request), ["ENOENT"])
   }
 }
 

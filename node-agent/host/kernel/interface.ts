@@ -1,7 +1,9 @@
 /** Reads network interfaces and their addresses, via rtnetlink. Runs no commands and never blocks. */
+
 import { sameBytes } from "../../../protocol/bytes.ts"
 import { addressBytes, unzoned, zoned } from "../../../protocol/configuration/address.ts"
 import type { Native } from "./native.ts"
+import { unlessRefused } from "./native.ts"
 import {
   askRoute,
   attributesIn,
@@ -12,7 +14,6 @@ import {
   numberIn,
   requestFlag,
   textAttribute,
-  unlessGone,
 } from "./netlink.ts"
 import { readOnce } from "./readings.ts"
 
@@ -68,16 +69,6 @@ const upFlag = 0x1
 const loopbackFlag = 0x8
 const runningFlag = 0x40
 
-/** Finds an interface by its name or an alternative name. Returns `undefined` if there is none. */
-export function findInterface(native: Native, name: string): NetworkInterface | undefined {
-  return readLink(native, name)
-}
-
-/** Returns `undefined` if the interface no longer exists. */
-export function interfaceAt(native: Native, index: number): NetworkInterface | undefined {
-  return readLink(native, index)
-}
-
 /** Throws `NativeFailure`. */
 export function allInterfaces(native: Native): readonly NetworkInterface[] {
   const question = netlinkMessage(getLink, requestFlag | dumpFlags, [linkHeaderOf(0)])
@@ -94,18 +85,15 @@ export function linkHeaderOf(index: number): Uint8Array {
   return header
 }
 
-function readLink(native: Native, key: string | number): NetworkInterface | undefined {
+/** Finds an interface by its index, name or alternative name. Returns `undefined` if there is none. */
+export function findInterface(native: Native, key: string | number): NetworkInterface | undefined {
   return readOnce(`link ${typeof key} ${key}`, () => askForLink(native, key))
 }
 
 function askForLink(native: Native, key: string | number): NetworkInterface | undefined {
   const question =
     typeof key === "number" ? linkQuestion(key, []) : linkQuestion(0, [textAttribute(linkNameAttribute, key)])
-  let link: NetworkInterface | undefined
-  unlessGone(["ENODEV"], () => {
-    link = askRoute(native, question).map(interfaceIn)[0]
-  })
-  return link
+  return unlessRefused(() => askRoute(native, question).map(interfaceIn)[0], ["ENODEV"])
 }
 
 function interfaceIn(link: Uint8Array): NetworkInterface {
@@ -151,7 +139,7 @@ export function interfaceOfNetwork(
     .filter((entry) => samePrefix(entry.bytes, wanted, isHost ? entry.prefix : prefix))
     .sort((a, b) => (isHost ? b.prefix - a.prefix : 0))
     .flatMap((entry) => {
-      const on = interfaceAt(native, entry.index)
+      const on = findInterface(native, entry.index)
       return on?.isLoopback === false ? [{ on, isInside: samePrefix(entry.bytes, wanted, entry.prefix) }] : []
     })
   const containing = found.filter(({ isInside }) => isInside)
@@ -172,7 +160,7 @@ export function holdersOf(native: Native, text: string): readonly Holder[] {
   const wanted = addressBytes(address)
   return addressEntries(native).flatMap(({ bytes, index, prefix, origin, hasRoute }) => {
     if (!sameBytes(bytes, wanted)) return []
-    const on = interfaceAt(native, index)
+    const on = findInterface(native, index)
     return on === undefined || (device !== undefined && on.name !== device)
       ? []
       : [{ on, prefix, origin, hasRoute }]

@@ -53,6 +53,16 @@ export class NativeFailure extends Error {
   }
 }
 
+/** `undefined` if the kernel refuses a call: with one of `codes`, or by default with any. */
+export function unlessRefused<T>(work: () => T, codes?: readonly string[]): T | undefined {
+  try {
+    return work()
+  } catch (cause) {
+    if (cause instanceof NativeFailure && (codes?.includes(cause.code) ?? true)) return undefined
+    throw cause
+  }
+}
+
 /**
  * Loads koffi on the first call. koffi is an optional package, so an error says why it is missing, and the
  * agent runs without it.

@@ -7,7 +7,9 @@
  * Node reaps only the processes that it started, which is how it gets their exit status. This module
  * therefore only peeks at those and never reaps them.
  */
-import { type Native, NativeFailure, type NativeFunction } from "./native.ts"
+
+import type { Native, NativeFunction } from "./native.ts"
+import { unlessRefused } from "./native.ts"
 
 /** Limit per call of `collect`. The rest are reaped by the next call. */
 const collectedMax = 1_000
@@ -44,12 +46,8 @@ export class Orphans {
   /** Returns the id of a child that has exited, or 0 if there is none. */
   #ended(kind: number, id: number, option: number): number {
     const information = Buffer.alloc(informationBytes)
-    try {
-      this.#waitid(kind, id, information, ended | noWaiting | option)
-    } catch (cause) {
-      // This process has no children at all.
-      if (!(cause instanceof NativeFailure)) throw cause
-    }
+    // Refused if this process has no children at all.
+    unlessRefused(() => this.#waitid(kind, id, information, ended | noWaiting | option))
     return information.readInt32LE(pidOffset)
   }
 }

@@ -1,6 +1,8 @@
 /** Route lookups via rtnetlink. Nothing is sent to the addresses that are looked up. */
+
 import { addressBytes } from "../../../protocol/configuration/address.ts"
 import type { Native } from "./native.ts"
+import { unlessRefused } from "./native.ts"
 import {
   askRoute,
   attribute,
@@ -11,7 +13,6 @@ import {
   numberAttribute,
   numberIn,
   requestFlag,
-  unlessGone,
 } from "./netlink.ts"
 import { readOnce } from "./readings.ts"
 
@@ -109,23 +110,18 @@ function askForRoute(
     ...(from === undefined ? [] : [attribute(sourceAttribute, from)]),
     ...(index === undefined ? [] : [numberAttribute(outputAttribute, index)]),
   ]
-  let route: Uint8Array | undefined
+  const question = netlinkMessage(getRoute, requestFlag, [header, ...parts])
   // The last two are the errors for `prohibit` and `blackhole` routes.
-  unlessGone(["ENETUNREACH", "EHOSTUNREACH", "EACCES", "EINVAL"], () => {
-    route = askRoute(native, netlinkMessage(getRoute, requestFlag, [header, ...parts]))[0]
-  })
-  return route
+  const noRoute = ["ENETUNREACH", "EHOSTUNREACH", "EACCES", "EINVAL"]
+  return unlessRefused(() => askRoute(native, question)[0], noRoute)
 }
 
 /** Whether rules (`ip rule`) may select other IPv4 routes than those of the main table. */
 export function hasPolicyRouting(native: Native): boolean {
   const header = Buffer.alloc(routeHeader)
   header.writeUInt8(inet)
-  let rules = 0
+  const question = netlinkMessage(getRule, requestFlag | dumpFlags, [header])
+  const count = (): number => readOnce("rules", () => askRoute(native, question).length)
   // A kernel without policy routing does not know the request.
-  unlessGone(["EOPNOTSUPP", "EAFNOSUPPORT"], () => {
-    const question = netlinkMessage(getRule, requestFlag | dumpFlags, [header])
-    rules = readOnce("rules", () => askRoute(native, question).length)
-  })
-  return rules > defaultRules
+  return (unlessRefused(count, ["EOPNOTSUPP", "EAFNOSUPPORT"]) ?? 0) > defaultRules
 }

@@ -8,9 +8,10 @@
  * must not wait. If a write is still running when the next one is due, the next one is skipped. If a write
  * hangs, the device fires, which is the intended result.
  */
+
 import { close, constants, openSync, write, writeSync } from "node:fs"
 import type { WatchdogConfig } from "../../../protocol/configuration/cluster.ts"
-import { codeOf, reasonOf } from "../../../protocol/result.ts"
+import { attempt, codeOf, reasonOf } from "../../../protocol/result.ts"
 import type { Millis } from "../../../protocol/units.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import type { NodeEvent } from "../../core/step/events.ts"
@@ -190,11 +191,8 @@ export class Watchdog {
   }
 
   #restoreTimeout(descriptor: number, previous: Millis): void {
-    try {
-      this.#setTimeout(descriptor, previous)
-    } catch {
-      // The driver cannot change the timeout of an armed device, so the old timeout still applies.
-    }
+    // If the driver cannot change the timeout of an armed device, the old timeout still applies.
+    attempt(() => this.#setTimeout(descriptor, previous))
   }
 
   #noteArmed(timeout: Millis): void {

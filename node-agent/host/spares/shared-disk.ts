@@ -4,9 +4,10 @@
  * All reads and writes bypass the cache and block, because this process does nothing else. If the disk hangs,
  * only this process hangs with it.
  */
+
 import { randomBytes } from "node:crypto"
 import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from "node:fs"
-import { codeOf } from "../../../protocol/result.ts"
+import { attempt, codeOf } from "../../../protocol/result.ts"
 import { elapsed } from "../../../protocol/units.ts"
 import { monotonicNow } from "../kernel/clock.ts"
 import type { Native } from "../kernel/native.ts"
@@ -125,11 +126,8 @@ export class SharedDisk implements SpareDevice {
   }
 
   #guarded(work: () => void): void {
-    try {
-      work()
-    } catch (cause) {
-      this.#options.failed(cause instanceof Error ? cause.message : String(cause))
-    }
+    const reason = attempt(work)
+    if (reason !== undefined) this.#options.failed(reason)
   }
 }
 

@@ -11,11 +11,12 @@
  * workerd has no cron triggers, so this process calls the Worker's `scheduled` handler through a second
  * socket. Without that, a cluster whose alarm was lost would not notice silent sites.
  */
+
 import { spawn, spawnSync } from "node:child_process"
 import { randomUUID } from "node:crypto"
 import { copyFileSync, existsSync, mkdirSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
-import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
+import { attempt, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { lockFileName, takeLock } from "../files/lock.ts"
 import { renewRestoreMark } from "./own/restore-mark.ts"
 import { findWorkerd } from "./workerd.ts"
@@ -59,11 +60,8 @@ export const compatibilityFlags = ["global_fetch_strictly_public"]
 
 /** Creates the directory, and returns the descriptor of its lock. */
 export function lockStateDirectory(directory: string): Result<number, string> {
-  try {
-    mkdirSync(directory, { recursive: true, mode: 0o700 })
-  } catch (cause) {
-    return err(`${directory}: cannot be created: ${reasonOf(cause)}`)
-  }
+  const reason = attempt(() => mkdirSync(directory, { recursive: true, mode: 0o700 }))
+  if (reason !== undefined) return err(`${directory}: cannot be created: ${reason}`)
   const lock = takeLock(join(directory, lockFileName), 0)
   if (lock.kind === "failed") return err(`${directory}: ${lock.reason}`)
   if (lock.kind === "held")
@@ -122,11 +120,8 @@ export async function runEmbeddedWitness(
     })
   }).finally(() => {
     clearInterval(cron)
-    try {
-      renewRestoreMark(inState(objectsFolder))
-    } catch (cause) {
-      warn(`${witness.stateDirectory}: cannot be written: ${reasonOf(cause)}`)
-    }
+    const reason = attempt(() => renewRestoreMark(inState(objectsFolder)))
+    if (reason !== undefined) warn(`${witness.stateDirectory}: cannot be written: ${reason}`)
   })
 }
 

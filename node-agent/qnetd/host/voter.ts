@@ -2,7 +2,7 @@
  * Runs the vote state machine for one node of a Corosync cluster: posts to the witness, runs the timer and
  * announces the vote. `vote/` decides, and this class only executes its effects.
  */
-import { reasonOf } from "../../../protocol/result.ts"
+import { attempt } from "../../../protocol/result.ts"
 import { elapsed, incarnation, type Millis, nodeId } from "../../../protocol/units.ts"
 import type { Log } from "../../host/control/log-writer.ts"
 import type { ControlEvent } from "../../host/control/messages.ts"
@@ -159,11 +159,8 @@ export class Voter {
   }
 
   #storing(store: () => void): void {
-    try {
-      store()
-    } catch (cause) {
-      this.#options.log("error", "state-not-stored", { reason: reasonOf(cause) })
-    }
+    const reason = attempt(store)
+    if (reason !== undefined) this.#options.log("error", "state-not-stored", { reason })
   }
 
   #post({ post, summary, proposal, timeout }: Post): void {

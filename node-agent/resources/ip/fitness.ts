@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs"
 import { isLinkLocal } from "../../../protocol/configuration/address.ts"
 import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
-import { interfaceAt, type NetworkInterface } from "../../host/kernel/interface.ts"
+import { findInterface, type NetworkInterface } from "../../host/kernel/interface.ts"
 import type { Native } from "../../host/kernel/native.ts"
 import { interfaceSetting } from "./routing.ts"
 
@@ -24,7 +24,7 @@ export function misnamedDevice({ address, device }: VirtualIp, on: NetworkInterf
 }
 
 export function portProblem(native: Native, on: NetworkInterface): string | undefined {
-  const master = on.portOf === undefined ? undefined : interfaceAt(native, on.portOf)
+  const master = on.portOf === undefined ? undefined : findInterface(native, on.portOf)
   return master && `${on.name} is a port of ${master.name}; the address belongs on the bridge or bond`
 }
 

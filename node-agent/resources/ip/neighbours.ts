@@ -6,6 +6,7 @@
  * is paused in between, the announcement may be late. The new holder then receives it and announces the
  * address again.
  */
+
 import { close } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
 import { sameBytes } from "../../../protocol/bytes.ts"
@@ -16,10 +17,11 @@ import { decide, passAll, passNone, sentFrom } from "../../host/datagrams/socket
 import {
   addressEntries,
   allInterfaces,
-  interfaceAt,
+  findInterface,
   type NetworkInterface,
 } from "../../host/kernel/interface.ts"
-import { type Native, NativeFailure } from "../../host/kernel/native.ts"
+import type { Native } from "../../host/kernel/native.ts"
+import { unlessRefused } from "../../host/kernel/native.ts"
 import {
   arpProtocol,
   Claims,
@@ -86,7 +88,7 @@ export class Neighbours {
   refresh(): boolean {
     const before = this.#on
     attempt(() => {
-      this.#on = interfaceAt(this.#native, before.index) ?? before
+      this.#on = findInterface(this.#native, before.index) ?? before
     })
     return !isUnchanged(before, this.#on)
   }
@@ -204,11 +206,7 @@ export class Neighbours {
     const type = Uint8Array.of(protocol >> 8, protocol & 0xff)
     const frame = Buffer.concat([to, this.#on.hardwareAddress, type, payload])
     const send = this.#native.declare("sendto", "long", ["int", "bytes", "size", "int", "bytes", "unsigned"])
-    try {
-      send(this.#sender, frame, frame.length, 0, this.#link(to, protocol), linkLength)
-    } catch (cause) {
-      if (!(cause instanceof NativeFailure)) throw cause
-    }
+    unlessRefused(() => send(this.#sender, frame, frame.length, 0, this.#link(to, protocol), linkLength))
   }
 
   /** `struct sockaddr_ll`. */

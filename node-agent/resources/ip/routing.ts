@@ -6,7 +6,7 @@ import { addressBytes, isLinkLocal } from "../../../protocol/configuration/addre
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import {
   addressEntries,
-  interfaceAt,
+  findInterface,
   markMetric,
   type NetworkInterface,
   type PrefixedAddress,
@@ -81,7 +81,8 @@ export function reversePathOf(
   const isPreferred =
     network !== undefined && network.gateway === undefined && (prefix === 32 || network.prefix >= prefix)
   const nameOf = (route: Route | undefined): string =>
-    (route === undefined || route.index === 0 ? undefined : interfaceAt(native, route.index)?.name) ?? device
+    (route === undefined || route.index === 0 ? undefined : findInterface(native, route.index)?.name) ??
+    device
   const outside = routeTo(native, anywhere(address))
   return {
     ...{ device, filter },

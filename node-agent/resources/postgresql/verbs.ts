@@ -1,4 +1,5 @@
 /** Makes sure that verbs always finish, because a hung server never responds. */
+import { tryOr } from "../../../protocol/result.ts"
 import { elapsed, type Millis } from "../../../protocol/units.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 
@@ -42,11 +43,8 @@ export async function limited<T>(
   const own = new AbortController()
   let from = monotonicNow()
   const look = (): void => {
-    try {
-      if (hasProgressed?.() === true) from = monotonicNow()
-    } catch {
-      // Files that cannot be read show no progress.
-    }
+    // Files that cannot be read show no progress.
+    if (hasProgressed !== undefined && tryOr(hasProgressed, false)) from = monotonicNow()
     if (own.signal.aborted || elapsed(from, monotonicNow()) < time) return
     own.abort()
     late()

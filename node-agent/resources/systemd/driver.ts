@@ -6,12 +6,13 @@
  * systemd starts the unit, so the unit does not inherit variables. It reads them, including the epoch, from
  * the file `<runtime dir>/<service>.env` with `EnvironmentFile=`.
  */
+
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import { endings } from "../../../protocol/public-phrases.ts"
-import { reasonOf } from "../../../protocol/result.ts"
+import { attempt, reasonOf } from "../../../protocol/result.ts"
 import { type AdjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
@@ -221,11 +222,8 @@ export class SystemdResource implements Resource {
   }
 
   #tryWrite(path: string, text: string, otherwise: string): void {
-    try {
-      writeFileSync(path, text)
-    } catch (cause) {
-      this.#context.log(`${otherwise}: ${reasonOf(cause)}`)
-    }
+    const reason = attempt(() => writeFileSync(path, text))
+    if (reason !== undefined) this.#context.log(`${otherwise}: ${reason}`)
   }
 
   get #resources(): readonly ResourceConfig[] {

@@ -50,7 +50,7 @@ describe("a new kind of resource", () => {
     expect([proofOf(address), proofOf(address, lock())]).toEqual(["gate", "operator"])
   })
 
-  it.each<[string, Plain, string]>([
+  it.each<[string, Plain, string | RegExp]>([
     ["a wrong value", withService([lock({ path: "lock" })]), `path: found "lock", expected a file's`],
     ["a misspelt key", withService([lock({ contents: "" })]), "unknown key, did you mean content?"],
     ["its own rule", withService([lock({ path: "/srv/" })]), "path: found a directory, expected a file"],
@@ -64,11 +64,16 @@ describe("a new kind of resource", () => {
       withService([lock()], { clone: true }),
       'found "lock-file" in a clone, expected another service for it, with the key only_with [C19]',
     ],
-    ["replicas", withService([lock()], { replicas: true }), "found true, expected a first resource"],
+    [
+      "replicas",
+      withService([lock()], { replicas: true }),
+      /found true, expected a first resource.* \[C16\]/,
+    ],
     ["a gate that ends nothing", withService([lock()], { proof: "gate" }), 'found "gate" without'],
   ])("has an error for %s", (_, file, expected) => {
     const errors = errorsOf(parse(file)).map(({ path, message }) => `${dotted(path)}: ${message}`)
-    expect(errors).toEqual([expect.stringContaining(expected)])
+    expect(errors).toHaveLength(1)
+    expect(errors[0]).toMatch(expected)
   })
 
   it("has its own warnings, and the one for data that the gate does not protect", () => {

@@ -21,8 +21,6 @@ const exceptions = [
   "node-agent/host/control/witness/redaction.ts",
   // Removes a secret from any text.
   "worker/alert-service/heartbeat.ts",
-  // Puts the file name before the `LINE:COLUMN:` of the witness's API.
-  "node-agent/cli/alerts/rules-file.ts",
 ]
 
 const sentence = /([rR]eason|\bmessage|detail|why|outcome|verdict|refusal|\berror|warning|problem|\.what)/

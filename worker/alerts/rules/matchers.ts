@@ -3,8 +3,9 @@
  * `kind=~"link-.*"`, `node!~"a[12]"`. All conditions of a list must hold. A missing label is treated as the
  * empty string. Regular expressions must match the whole value.
  */
+
 import { describe } from "../../../protocol/configuration/errors.ts"
-import { err, ok, type Result } from "../../../protocol/result.ts"
+import { attempt, err, ok, type Result } from "../../../protocol/result.ts"
 import { matchesWhole } from "./pattern.ts"
 
 export type MatchOperator = "=" | "!=" | "=~" | "!~"
@@ -43,12 +44,7 @@ function refusePattern(value: string): string | undefined {
   if (/\)[*+?{]|\\[1-9]|\(\?/.test(value))
     return "repeated groups, look-arounds and back-references are not allowed"
   if ((value.match(/[*+{]/g)?.length ?? 0) > 4) return "more than four repetitions"
-  try {
-    new RegExp(value, "u")
-    return undefined
-  } catch {
-    return `not a regular expression: ${value}`
-  }
+  return attempt(() => new RegExp(value, "u")) && `not a regular expression: ${value}`
 }
 
 export function matches({ label, operator, value }: Matcher, of: Labels): boolean {

@@ -12,8 +12,9 @@ export interface Target {
   readonly receiver: string
   /** Index of the route; -1 for the default route: warnings and worse go to all receivers. */
   readonly route: number
+  /** Number of the escalation step; 0 for the route's own receivers. */
   readonly escalation: number
-  /** Nothing is sent before this time. */
+  /** End of `group_wait` or of the escalation step's wait. Nothing is sent earlier. */
   readonly from: WallTime
 }
 

@@ -1,4 +1,5 @@
 /** The reader's choice between local time and UTC, which the browser remembers. */
+import { tryOr } from "../../../protocol/result.ts"
 import { shownZone, showTimesIn } from "../time.ts"
 
 const key = "quorumbeat-zone"
@@ -15,9 +16,5 @@ export function followZone(changed: () => void): void {
 
 /** A browser may forbid storage. The choice then lasts until the next page. */
 function withStorage<Value>(use: (storage: Storage) => Value): Value | undefined {
-  try {
-    return use(localStorage)
-  } catch {
-    return undefined
-  }
+  return tryOr(() => use(localStorage), undefined)
 }

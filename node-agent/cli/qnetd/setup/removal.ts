@@ -1,6 +1,6 @@
 /** Removes the quorum device from all nodes of a running cluster. It can be interrupted and repeated. */
 
-import { CommandFailure, failure, print, warn } from "../../../processes/output.ts"
+import { expectedFailure, failure, print, warn } from "../../../processes/output.ts"
 import type { CorosyncConfiguration } from "../../../qnetd/host/corosync-conf.ts"
 import { noteChange } from "../../command-line/outcome.ts"
 import { nodesOf } from "./nodes.ts"
@@ -17,8 +17,7 @@ export async function removeEverywhere(
   try {
     for (const node of nodes) found.push(await node.run({ step: "identify" }))
   } catch (cause) {
-    if (!(cause instanceof CommandFailure)) throw cause
-    warn(cause.message)
+    warn(expectedFailure(cause).message)
     return false
   }
   const isHalfRestored = new Set(found.flatMap(({ twoNode }) => [twoNode.inFile, twoNode.running])).size > 1

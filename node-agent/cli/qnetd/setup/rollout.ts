@@ -4,7 +4,7 @@
  * confirmed in every running Corosync before the next begins, and the command may be killed at any point.
  */
 
-import { CommandFailure, failure, print, warn } from "../../../processes/output.ts"
+import { expectedFailure, failure, print, warn } from "../../../processes/output.ts"
 import { uninterrupted } from "../../interruption.ts"
 import { reloadCorosync } from "../corosync-edit.ts"
 import type { Change } from "./changes.ts"
@@ -100,6 +100,5 @@ function toTheEnd(action: string, work: () => Promise<void>): Promise<void> {
 }
 
 function messageOf(cause: unknown): string {
-  if (cause instanceof CommandFailure) return cause.message
-  throw cause
+  return expectedFailure(cause).message
 }

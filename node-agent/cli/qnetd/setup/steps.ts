@@ -3,12 +3,13 @@
  * request is JSON on standard input and the answer is JSON on standard output, so that no secret is in a
  * command line.
  */
+
 import { existsSync } from "node:fs"
 import { delimiter, join } from "node:path"
 import { text as textFrom } from "node:stream/consumers"
 import * as v from "valibot"
 import { defaultPaths } from "../../../../protocol/default-paths.ts"
-import { CommandFailure, exitStatus, failure, printJson, usageFailure } from "../../../processes/output.ts"
+import { exitStatus, failure, ignoreFailure, printJson, usageFailure } from "../../../processes/output.ts"
 import { hasTwoNode, returnsToTwoNode } from "../../../qnetd/host/corosync-conf.ts"
 import { drawbacksOf, timeoutFindings } from "../../../qnetd/host/device-settings.ts"
 import { type Enrolment, enrolmentSchema, readEnrolments } from "../../../qnetd/host/enrolment.ts"
@@ -233,10 +234,6 @@ function isConnected(report: ClusterReport | undefined): boolean {
 
 /** Undefined if the service is not running, or does not know the cluster. */
 async function reportOf(cluster: string): Promise<ClusterReport | undefined> {
-  try {
-    return (await askService(defaultPaths.qnetdStatusSocket)).find((each) => each.cluster === cluster)
-  } catch (cause) {
-    if (cause instanceof CommandFailure) return undefined
-    throw cause
-  }
+  const reports = await askService(defaultPaths.qnetdStatusSocket).catch(ignoreFailure)
+  return reports?.find((each) => each.cluster === cluster)
 }

@@ -8,6 +8,7 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram"
 import packageJson from "../../../../package.json" with { type: "json" }
 import { discoveryPort } from "../../../../protocol/configuration/ports.ts"
+import { attempt } from "../../../../protocol/result.ts"
 import {
   type Content,
   discoveryGroup,
@@ -83,11 +84,8 @@ export class Responder {
   #joinGroup(): void {
     for (const { device, family } of networksIn()) {
       if (family !== "udp6") continue
-      try {
-        this.#bound?.addMembership(discoveryGroup, `::%${device}`)
-      } catch {
-        // Already a member of the group, or the device has disappeared.
-      }
+      // Fails if the socket is already a member of the group, or the device has disappeared.
+      attempt(() => this.#bound?.addMembership(discoveryGroup, `::%${device}`))
     }
   }
 

@@ -2,6 +2,7 @@
  * The TLS certificate of `quorumbeat witness serve`: a self-signed one that the witness's keys vouch for (see
  * `certificate-pin.ts`), or the operator's. Node cannot issue certificates, so this runs openssl.
  */
+
 import { spawnSync } from "node:child_process"
 import {
   createPrivateKey,
@@ -12,7 +13,7 @@ import {
 } from "node:crypto"
 import { readFileSync } from "node:fs"
 import { isIP } from "node:net"
-import { err, ok, type Result, reasonOf, tryOr } from "../../../../protocol/result.ts"
+import { caught, err, ok, type Result, reasonOf, tryOr } from "../../../../protocol/result.ts"
 import { type NodeKey, readSecret } from "../../files/key.ts"
 import { removeQuietly, replaceFileNow } from "../../files/replace.ts"
 import { wallNow } from "../../kernel/clock.ts"
@@ -37,12 +38,9 @@ export function readCertificate(files: CertificateFiles): Result<Certificate, st
   const privateKey = tryOr(() => createPrivateKey(key.value), undefined)
   if (privateKey === undefined)
     return err(`${files.certificateKey}: expected a private key as PEM, without a passphrase`)
-  let chain: string
-  try {
-    chain = readFileSync(files.certificate, "latin1")
-  } catch (cause) {
-    return err(`${files.certificate}: cannot be read: ${reasonOf(cause)}`)
-  }
+  const read = caught(`${files.certificate}: cannot be read`, () => readFileSync(files.certificate, "latin1"))
+  if (read.kind === "error") return read
+  const chain = read.value
   const leaf = tryOr(() => new X509Certificate(chain), undefined)
   if (leaf === undefined)
     return err(`${files.certificate}: expected a certificate as PEM (-----BEGIN CERTIFICATE-----)`)

@@ -1,8 +1,9 @@
 /** Derives a start's settings from the server's files, and prepares the machine for it (SPEC PG10). */
+
 import { constants, existsSync, readFileSync, writeFileSync } from "node:fs"
 import { isIPv6 } from "node:net"
 import { join } from "node:path"
-import { reasonOf } from "../../../../protocol/result.ts"
+import { attempt } from "../../../../protocol/result.ts"
 import { hasAddress } from "../../../host/kernel/machine-addresses.ts"
 import { canAccess } from "../../../host/kernel/optional-files.ts"
 import type { Instance } from "../instance.ts"
@@ -43,11 +44,9 @@ export async function prepareStart(instance: Instance): Promise<Settings> {
   const own = await settingsInFiles(instance, consulted)
   const settings = nextSettings(instance, own)
   for (const name of kernelSettingsFor(instance, { ...own, ...settings })) {
-    try {
-      writeFileSync(pathOf(name), "1")
-    } catch (cause) {
-      throw new Error(`the server cannot listen on a virtual IP; set ${name} = 1 (${reasonOf(cause)})`)
-    }
+    const reason = attempt(() => writeFileSync(pathOf(name), "1"))
+    if (reason !== undefined)
+      throw new Error(`the server cannot listen on a virtual IP; set ${name} = 1 (${reason})`)
     instance.options.printed(`set ${name} = 1, so that a standby can listen on a virtual IP`)
   }
   return settings
