@@ -39,6 +39,8 @@ export function runDiskSeed({ seed, duration, trace }: RunOptions, kinds = allKi
     while (story.length * faultEvery < duration && stuck === undefined && world.violations.length === 0) {
       world.run(pick([500, 3_000]))
       const kind = pick(kinds)
+      // This fault demands a failover, which the status does not promise while the witness is quarantined.
+      if (kind === "batch-job") acceptWitness(world)
       const primary = pick(world.active(ledger))
       faults.set(kind, (faults.get(kind) ?? 0) + 1)
       story.push(`${kind} at t=${world.now.toFixed(0)}`)
@@ -85,14 +87,16 @@ function resolveLoss(world: World): void {
   const dataOn = (id: number) => replicas.instance(world.host(id).id, ledger).data
   const [primary] = world.active(ledger)
   if (primary === undefined) {
-    // A node that has lost its state trusts no witness, and its status asks for this (SPEC W6.9).
-    for (const { id, node } of hosts.values())
-      if (node?.durable.state.pinLost === true) world.command(id, { kind: "witness-accept" })
-    // After a restart of all nodes, the memo may bring an old `service stop` back (SPEC I5).
-    for (const id of hosts.keys()) world.command(id, { kind: "service-start", service: ledger })
+    acceptWitness(world)
     if (books.newest(ledger)?.nodes.some((id) => contains(dataOn(id), books.last(ledger)))) return
     const [node] = [...hosts.keys()].sort((a, b) => (dataOn(b)?.length ?? 0) - (dataOn(a)?.length ?? 0))
     if (node !== undefined) acceptLoss(world, node)
   } else if (books.hasExcusedLoss)
     for (const id of hosts.keys()) if (!contains(dataOn(primary), dataOn(id))) world.reinit(id, ledger)
+}
+
+/** A site that has lost its state trusts no witness, and its status asks for this (SPEC W6.9). */
+function acceptWitness(world: World): void {
+  for (const { id, node } of world.hosts.values())
+    if (node?.durable.state.pinLost === true) world.command(id, { kind: "witness-accept" })
 }

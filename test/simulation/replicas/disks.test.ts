@@ -45,3 +45,7 @@ test("[RS17] accept-loss works at another site if the site with the ticket has l
 test("[RS11] a confirmation counts although its disk is wiped while it is on its way", () => {
   expect(runDiskSeed({ seed: 4802100, duration }).violations).toEqual([])
 })
+
+test("[W6] a site that has lost its state takes over once the operator has accepted the witness", () => {
+  expect(runDiskSeed({ seed: 4920050, duration: 60_000 })).toMatchObject({ violations: [], stuck: undefined })
+})
