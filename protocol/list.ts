@@ -5,7 +5,7 @@ import * as v from "valibot"
  * document may have thousands of them and each may be expensive to check.
  */
 export function listOf<Item extends v.GenericSchema>(item: Item, max: number) {
-  const list = v.array(item)
+  const list = v.pipe(v.array(item), v.readonly())
   const tooLong = v.pipe(
     v.array(v.unknown()),
     v.maxLength(max),

@@ -1,6 +1,6 @@
 /**
  * The one file that takes the project's own texts apart. It reads only forms that can no longer change: the
- * sentences of older agents, released answers, and the text fields of stored events, histories and audit logs.
+ * sentences and answers of earlier releases, and the text fields of stored events, histories and audit logs.
  */
 import type { Remedy } from "./remedy.ts"
 

@@ -35,6 +35,8 @@ export interface Emergency {
   readonly isBehind?: boolean
   /** The witness returns when the others are already asking for it. */
   readonly isWitnessLast?: boolean
+  /** The others start together, and form a membership before the path to the survivors works. */
+  readonly isPathLast?: boolean
   readonly reboot?: "only" | "and-repeat" | undefined
   readonly seed?: number
 }
@@ -91,7 +93,8 @@ export class EmergencyRun {
 
   constructor(emergency: Emergency) {
     const { shape, database, seed = 1 } = emergency
-    const config = configOf(shapes[shape].layout, { timings: calmRing })
+    // A calm lease would outlast the late path by itself.
+    const config = configOf(shapes[shape].layout, emergency.isPathLast ? {} : { timings: calmRing })
     const world = database ? started(config, { seed, sharesNetwork: true }) : new World(config, { seed })
     if (!database) world.start()
     this.world = world
@@ -183,7 +186,11 @@ export class EmergencyRun {
       this.cutOff("nobody")
       world.after(400, () => this.cutOff(reach))
     })
-    if (!isFalse) for (const id of this.others) world.after(delay(), () => world.start(id))
+    if (this.#emergency.isPathLast) {
+      this.cutOff("nobody")
+      world.start(...this.others)
+      world.after(900, () => this.cutOff(reach))
+    } else if (!isFalse) for (const id of this.others) world.after(delay(), () => world.start(id))
     world.run(isHeard ? 11_000 : 11_000 + 50_000 * draw(this.#random))
     world.heal()
     this.#endOverlap()

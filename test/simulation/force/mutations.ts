@@ -42,8 +42,14 @@ export const forceMutations: readonly Mutation[] = [
   without(
     "force-no-cold-wait",
     "[FQ6] a cold start waits for a forced node",
-    [rules, "coldWait = millis(1_500)", "coldWait = millis(0)"],
+    [rules, "millis(forcedPostInterval + 500)", "millis(0)"],
     { shape: "pair", reach: "witness", isBehind: true, isWitnessLast: true },
+  ),
+  without(
+    "force-no-hellos",
+    "[FQ6] a cold majority waits for the notice of a forced node",
+    [rules, "coldWait = millis(1_500)", "coldWait = millis(0)"],
+    { shape: "three nodes", reach: "all", isPathLast: true },
   ),
   without(
     "force-unknown-to-witness",

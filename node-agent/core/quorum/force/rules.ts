@@ -27,9 +27,12 @@ export function yieldsTicket({ forced, self, config }: QuorumState, ticket: Tick
 }
 
 /** Time between the posts of a forced membership that gets no answer. */
-export const forcedPostInterval = millis(1_000)
+export const forcedPostInterval = millis(800)
 
-/** Time after a start in which a forced node can make itself heard: three hellos, or a post (SPEC FQ6). */
+/** Time in which a forced membership gets a post to a witness that has come back. */
+const forcedPostWait = millis(forcedPostInterval + 500)
+
+/** Time after a start in which a forced node can make itself heard: three hellos (SPEC FQ6). */
 export const coldWait = millis(1_500)
 
 export function coldUntil({ runningSince }: QuorumState): Instant {
@@ -38,7 +41,7 @@ export function coldUntil({ runningSince }: QuorumState): Instant {
 
 /** From when a cold membership may use the witness's vote. Undefined while the witness does not answer. */
 export function coldClaimsFrom({ witness }: QuorumState): Instant | undefined {
-  return witness.answersSince === undefined ? undefined : after(witness.answersSince, coldWait)
+  return witness.answersSince === undefined ? undefined : after(witness.answersSince, forcedPostWait)
 }
 
 /** Whether a cold membership has to do without the witness's vote for now (SPEC FQ6.2). */
