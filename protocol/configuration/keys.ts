@@ -1,7 +1,7 @@
 /**
  * Every table and key of `cluster.toml`, each described once: its name, the values it accepts, its
  * default, and one line of documentation. Service keys are in `services.ts`. The parser, its errors and the
- * tables of docs/configuration.md come from here.
+ * tables of docs/reference/configuration.md come from here.
  *
  * A new key is one description here. Its field in `cluster.ts` and the comparison of two configurations
  * follow from it. It must be `optional` or `withOmittedDefault`, because existing files must keep their

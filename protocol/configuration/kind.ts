@@ -50,7 +50,7 @@ export const pointerKey = withOmittedDefault(
   "pointer",
   truth,
   false,
-  "The resource is a [pointer](clients.md#pointers): it is retried and repaired, and never fails the service.",
+  "The resource is a [pointer](../how-to/set-up/clients.md#pointers): it is retried and repaired, and never fails the service.",
 ).with({ since: 4, inClones: false })
 
 /** `resource` may be unread. */

@@ -2,7 +2,7 @@
  * How the tables and keys of a configuration file are described, and how a description reads a file.
  *
  * A description is written once, in `keys.ts`. It gives the parser, the errors, the tables of
- * docs/configuration.md and the types of what was read.
+ * docs/reference/configuration.md and the types of what was read.
  *
  * Reading has two steps, so that ONE run reports every error of a file, including those across tables:
  *

@@ -1,6 +1,6 @@
 /**
  * All kinds of events. Agents and the witness report only these, and alerts, `quorumbeat explain`, the
- * history and the table in docs/alerts.md follow from them. Operators' rules match on kinds,
+ * history and the table in docs/reference/alerts.md follow from them. Operators' rules match on kinds,
  * nouns and severities, so those never change.
  */
 import { millis } from "../units.ts"
@@ -11,7 +11,7 @@ const seeStatus = "Run `quorumbeat status`, which gives the reason and the next 
 const restoreReplicas = "Bring its other nodes back. `quorumbeat status` shows the replication lag."
 const acceptWitness =
   "Make sure that the old witness is gone, and that each absent node is off or has the same configuration version. Then run `quorumbeat witness accept` at each site."
-const clockRate = "operating.md#a-clock-runs-at-a-wrong-rate"
+const clockRate = "how-to/recover/node.md#a-clock-runs-at-a-wrong-rate"
 
 export const catalogue = catalogueOf({
   // Nodes, sites and links.
@@ -23,11 +23,11 @@ export const catalogue = catalogueOf({
   "node-up": ends(["node-down", "fence-needed", "fence-failed"], "node", "is up"),
   "node-flapping": happens("warning", "node", "is flapping: it loses frames or keeps breaking the ring", {
     advice: "Check its cable, interface and switch port. `quorumbeat ping NODE` measures the loss.",
-    manual: "operating.md#a-node-is-flapping",
+    manual: "how-to/recover/node.md#a-node-is-flapping",
   }),
   "node-copied": opens("critical", "node", "has a duplicate: a copy of its machine posts to the witness", {
     advice: "Shut down the cloned or restored machine, then run `quorumbeat status`.",
-    manual: "operating.md#clones-templates-and-new-hardware",
+    manual: "how-to/recover/node.md#clones-templates-and-new-hardware",
   }),
   "node-copy-gone": ends(["node-copied"], "node", "no longer has a duplicate"),
   "site-silent": opens("critical", "site", "is silent: none of its nodes reaches the witness", {
@@ -71,13 +71,13 @@ export const catalogue = catalogueOf({
   "voice-gained": ends(["voice-lost"], "site", "has quorum again"),
   "quorum-forced": opens("critical", "site", "runs services without a quorum, on an operator's command", {
     advice: "Bring the missing voters back. Repair the network before you power a node on.",
-    manual: "emergency.md#bring-the-others-back",
+    manual: "how-to/recover/emergency.md#bring-the-others-back",
     despiteSilentSite: true,
   }),
   "quorum-force-ended": ends(["quorum-forced"], "site", "no longer has a forced quorum"),
   "forced-overlap": happens("critical", "site", "had a forced quorum while other nodes ran (split brain)", {
     advice: "Check the data of the services on both sides.",
-    manual: "emergency.md#when-services-run-twice",
+    manual: "how-to/recover/emergency.md#when-services-run-twice",
     despiteSilentSite: true,
   }),
   "voice-granted": noted("lease", "was granted"),
@@ -158,18 +158,18 @@ export const catalogue = catalogueOf({
   "service-unblocked": ends(["service-blocked"], "service", "is no longer blocked"),
   "pointer-wrong": opens("critical", "service", "is running, but a pointer does not lead clients to it", {
     advice: "Check the name server or API and this node's credentials. The agent retries automatically.",
-    manual: "clients.md#pointers",
+    manual: "how-to/set-up/clients.md#pointers",
   }),
   "pointer-right": ends(["pointer-wrong"], "service", "has no wrong pointer"),
   "pointer-unable": happens("warning", "service", "has a pointer that one of its nodes cannot set", {
     advice: "Clients would not follow the service to that node. `quorumbeat status` gives the reason.",
-    manual: "clients.md#pointers",
+    manual: "how-to/set-up/clients.md#pointers",
   }),
   "pointer-able": noted("service", "has pointers that the node can set again"),
   "check-failing": opens("warning", "check", "is failing", {
     advice:
       "Repair what the check looks at. `quorumbeat status` shows its output, and where its services run.",
-    manual: "services.md#health-checks",
+    manual: "how-to/set-up/add-service.md#health-checks",
     forMs: millis(10_000),
     explainedBy: ["node-down"],
   }),
@@ -182,33 +182,33 @@ export const catalogue = catalogueOf({
   }),
   "service-waits": opens("critical", "service", "accepts no writes: too few replicas are in sync", {
     advice: restoreReplicas,
-    manual: "services.md#services-with-replicas",
+    manual: "explanation/replicas.md#services-with-replicas",
   }),
   "service-in-sync": ends(["service-alone", "service-waits"], "service", "has in-sync replicas again"),
   "service-exposed": opens("warning", "service", "would not survive the loss of its site", {
     advice: "The `site loss` line of `quorumbeat status` gives the reason and the next step.",
-    manual: "two-sites.md#read-the-status",
+    manual: "how-to/recover/site.md#read-the-status",
     forMs: millis(30_000),
   }),
   "service-covered": ends(["service-exposed"], "service", "no longer lacks a failover site"),
   "service-stalled": opens("critical", "service", "accepts no writes: it is waiting for another site", {
     advice: "Restore the connection between the sites, or to the witness. See `quorumbeat status`.",
-    manual: "two-sites.md#writes-wait",
+    manual: "how-to/recover/site.md#writes-wait",
   }),
   "service-unstalled": ends(["service-stalled"], "service", "no longer waits for another site"),
   "replica-fault": happens("warning", "service", "has an instance with a fault", {
     advice: "`quorumbeat status` says what the fault means for a failover, and how to repair it.",
-    manual: "services.md#services-with-replicas",
+    manual: "explanation/replicas.md#services-with-replicas",
   }),
   "writes-missing": opens("critical", "node", "has acknowledged writes that the primary lacks", {
     advice:
       "The primary runs on data that was rolled back. Run `quorumbeat service stop SERVICE`, then decide which history to keep.",
-    manual: "operating.md#the-primary-lacks-acknowledged-writes",
+    manual: "how-to/recover/service.md#the-primary-lacks-acknowledged-writes",
   }),
   "writes-settled": ends(["writes-missing"], "node", "no longer conflicts with the primary"),
   "data-diverged": opens("warning", "node", "has diverged data that may contain acknowledged writes", {
     advice: "Read the `README` in the directory that the event names, recover what you need, then delete it.",
-    manual: "postgresql.md#diverged-data",
+    manual: "how-to/postgresql/operate.md#diverged-data",
   }),
   "diverged-data-removed": ends(["data-diverged"], "node", "no longer has diverged data"),
 
@@ -256,7 +256,7 @@ export const catalogue = catalogueOf({
     "has the gate's tables in its saved firewall, which may fail to load",
     {
       advice: "`quorumbeat status` on that node prints the command that saves the file without them.",
-      manual: "services.md#save-the-firewall",
+      manual: "explanation/virtual-ips.md#save-the-firewall",
     },
   ),
   "saved-firewall-clean": ends(
@@ -322,7 +322,7 @@ export const catalogue = catalogueOf({
   "machine-fault": opens("warning", "node", "has a hardware or system fault", {
     advice:
       "Run `quorumbeat doctor` on that node. It checks optics, cables, memory, cooling, load and disk space.",
-    manual: "runbooks.md#check-a-machine",
+    manual: "how-to/recover/investigate.md#check-a-machine",
   }),
   "machine-sound": ends(["machine-fault"], "node", "no longer has a hardware or system fault"),
   "node-late": happens("warning", "node", "is overloaded: its agent misses deadlines", {
@@ -405,15 +405,15 @@ export const catalogue = catalogueOf({
   }),
   "quota-shedding": happens("warning", "witness", "drops this cluster's history and metrics to save quota", {
     advice: "Repair what is flapping or down, scrape less often, or use a paid plan.",
-    manual: "witness.md#budgets",
+    manual: "explanation/quota.md#budgets",
   }),
   "quota-reserve": happens("critical", "witness", "has only the quota for votes left: nodes page directly", {
     advice: "Switch to a paid plan, or watch clusters whose nodes have no alert rules until 00:00 UTC.",
-    manual: "witness.md#budgets",
+    manual: "explanation/quota.md#budgets",
   }),
   "witness-alerts-failed": happens("critical", "witness", "could not store events or alerts", {
     advice: "Check the witness's log and storage. Run `quorumbeat status`, because a page may be missing.",
-    manual: "witness.md#budgets",
+    manual: "explanation/quota.md#budgets",
   }),
   "incidents-overflow": happens("warning", "witness", "has more incidents than it can keep", {
     advice: "Fix or silence recurring incidents.",

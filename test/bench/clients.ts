@@ -1,6 +1,6 @@
 /**
  * The time from the power loss of a site until a client in a third network is served again, for each way of
- * docs/clients.md. Two sites of two nodes have the timings of new clusters. All ways are measured at once.
+ * docs/how-to/set-up/clients.md. Two sites of two nodes have the timings of new clusters. All ways are measured at once.
  */
 import { loadavg } from "node:os"
 import { setTimeout as sleep } from "node:timers/promises"

@@ -1,5 +1,5 @@
 /**
- * `npm run bench`: measures the figures of docs/performance.md. Prints the machine, the figures of each section, and a summary
+ * `npm run bench`: measures the figures of docs/reference/performance.md. Prints the machine, the figures of each section, and a summary
  * beside the peers. There is no pass or fail: results depend on the machine. Exits with 1 if something could not be measured.
  */
 

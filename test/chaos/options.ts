@@ -13,7 +13,7 @@ const namesOf = (entries: readonly { readonly name: string }[]): readonly string
 export const usage = `Usage: npm run chaos -- [options]
 
 Takes real clusters through random faults and commands, and checks what their users see. Needs root and the packages in
-docs/testing.md. Uses only its own networks, so several can run side by side.
+docs/develop/testing.md. Uses only its own networks, so several can run side by side.
 
   --seed=S         the first seed (a new one each time)
   --seeds=N        how many seeds, one course each (1)

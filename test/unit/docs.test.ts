@@ -1,8 +1,9 @@
 /**
  * README.md, ARCHITECTURE.md, CHANGELOG.md and the pages in `docs/`: their configurations are valid, their commands exist with the
  * options that they show, their links resolve, and their tables say what the program does. `test/e2e/installation/docs.test.ts`
- * runs the commands themselves. `docs/configuration.md` has a test of its own.
+ * runs the commands themselves. `docs/reference/configuration.md` has a test of its own.
  */
+
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { join, posix } from "node:path"
 import { beforeAll, describe, expect, it } from "vitest"
@@ -19,6 +20,7 @@ import { accepted, digest, key, type Plain, parse } from "../support/config-buil
 import { withAddress } from "../support/configurations.ts"
 import { type Block, blocksOf, pages, readPage, textOf } from "../support/pages/pages.ts"
 import { temporaryDirectory } from "./host/fixtures.ts"
+import { read, sources } from "./tidy/tree.ts"
 
 const root = join(import.meta.dirname, "../..")
 const blocks = pages().flatMap(blocksOf)
@@ -34,7 +36,7 @@ function readmeCluster(): string {
   return withAddress(two, "web", "10.0.0.50/24", 3)
 }
 
-/** The file after the first steps of docs/two-sites.md. */
+/** The file after the first steps of docs/tutorial/two-sites.md. */
 function twoSites(): string {
   const pair = readmeCluster().replaceAll("berlin", "north")
   const active = accepted(readConfigText(pair, digest))
@@ -44,13 +46,15 @@ function twoSites(): string {
 }
 
 describe("configurations on the pages", () => {
-  const toml = blocks.filter(({ language, page }) => language === "toml" && page !== "docs/configuration.md")
+  const toml = blocks.filter(
+    ({ language, page }) => language === "toml" && page !== "docs/reference/configuration.md",
+  )
   const isAlerts = ({ text }: Block): boolean => text.startsWith("# alerts.toml")
 
   it.each(toml.filter((block) => !isAlerts(block)))(
     "$page:$line is a whole file, or fits into the README's cluster",
     ({ text, page }) => {
-      const cluster = page === "docs/two-sites.md" ? twoSites() : readmeCluster()
+      const cluster = page === "docs/tutorial/two-sites.md" ? twoSites() : readmeCluster()
       const part = plainOfText(text)
       expect(part).toBeDefined()
       const isWhole = text.startsWith("# /etc/quorumbeat/cluster.toml")
@@ -98,40 +102,72 @@ describe("commands on the pages", () => {
 describe("links on the pages", () => {
   it.each(pages())("%s", (page) => {
     const links = [...textOf(page).matchAll(/\]\(([^)]+)\)/g)].map(([, link = ""]) => link)
-    const broken = links.filter((link) => {
-      if (/^https?:/.test(link)) return false
-      const [path = "", anchor] = link.split("#")
-      const target = path === "" ? page : posix.join(posix.dirname(page), path)
-      if (!existsSync(join(root, target))) return true
-      return anchor !== undefined && !anchorsOf(target).includes(anchor)
-    })
-    expect(broken).toEqual([])
+    expect(links.filter((link) => isBroken(page, link))).toEqual([])
   })
 
-  it("the README lists every page of the manual", () => {
-    const missing = pages().filter(
-      (page) => page.startsWith("docs/") && !readPage("README.md").includes(`](${page})`),
+  it("the index lists every page of the manual", () => {
+    const inFolders = pages().flatMap((page) => /^docs\/(.+\/.+)/.exec(page)?.[1] ?? [])
+    expect(inFolders.filter((page) => !readPage("docs/README.md").includes(`](${page})`))).toEqual([])
+  })
+
+  it("the links of released programs and alerts still lead somewhere", () => {
+    const released = [
+      "alerts.md",
+      "clients.md#a-gated-port",
+      "clients.md#health-checks-over-http",
+      "clients.md#pointers",
+      "configuration.md",
+      "corosync.md",
+      "installation.md",
+      "migrating.md",
+      "operating.md#a-clock-runs-at-a-wrong-rate",
+      "operating.md#a-node-is-flapping",
+      "operating.md#clones-templates-and-new-hardware",
+      "postgresql.md#diverged-data",
+      "runbooks.md#check-a-machine",
+      "services.md#health-checks",
+      "services.md#jobs-on-one-node",
+      "services.md#services-with-replicas",
+      "two-sites.md#read-the-status",
+      "two-sites.md#writes-wait",
+    ]
+    expect(released.filter((link) => isBroken("docs/README.md", link))).toEqual([])
+  })
+
+  it("the source names pages of the manual, and none that only forwards", () => {
+    const named = sources().flatMap(
+      (file) => read(file).match(/(?<=docs\/|docsDirectory\}\/)[\w/-]+\.md(#[\w-]+)?/g) ?? [],
     )
-    expect(missing).toEqual([])
+    expect(named.length).toBeGreaterThan(10)
+    expect(named.filter((link) => isBroken("docs/README.md", link) || /^[a-z-]+\.md/.test(link))).toEqual([])
   })
 })
 
+function isBroken(page: string, link: string): boolean {
+  if (/^https?:/.test(link)) return false
+  const [path = "", anchor] = link.split("#")
+  const target = path === "" ? page : posix.join(posix.dirname(page), path)
+  return !existsSync(join(root, target)) || (anchor !== undefined && !anchorsOf(target).includes(anchor))
+}
+
 describe("tables and examples on the pages", () => {
-  it("docs/http-api.md has every request that the witness serves", () => {
+  it("docs/reference/http-api.md has every request that the witness serves", () => {
     const { paths } = JSON.parse(readFileSync(join(root, "worker/openapi.json"), "utf8"))
     const served = Object.entries<object>(paths).flatMap(([path, methods]) =>
       Object.keys(methods).map((method) =>
         `${method.toUpperCase()} ${path.replace("/v1/clusters/{cluster}", "")}`.trim(),
       ),
     )
-    const rows = tableRows("docs/http-api.md", "Request").map(([request]) => request)
+    const rows = tableRows("docs/reference/http-api.md", "Request").map(([request]) => request)
     const ofClusters = (requests: readonly (string | undefined)[]) =>
       requests.filter((request) => !request?.includes("/v1/")).sort()
     expect(ofClusters(rows)).toEqual(ofClusters(served))
   })
 
-  it("docs/stored-data.md shows a state.json that an agent reads", () => {
-    const example = blocks.find(({ page, text }) => page === "docs/stored-data.md" && text.includes("sha256"))
+  it("docs/reference/files.md shows a state.json that an agent reads", () => {
+    const example = blocks.find(
+      ({ page, text }) => page === "docs/reference/files.md" && text.includes("sha256"),
+    )
     const directory = temporaryDirectory()
     writeFileSync(join(directory, stateFileName), example?.text ?? "")
     expect(loadState(directory, "office", nodeId(1))).toMatchObject({ kind: "ok" })

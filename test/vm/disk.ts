@@ -1,5 +1,5 @@
 /**
- * Two virtual machines with a disk that DRBD replicates, as docs/services.md describes it: the same files and commands. The
+ * Two virtual machines with a disk that DRBD replicates, as docs/how-to/set-up/redis-drbd.md describes it: the same files and commands. The
  * service is moved, and its primary loses its power and then its cable. A file that was written before must exist each time.
  */
 import { readFileSync } from "node:fs"
@@ -8,7 +8,7 @@ import { PairedMachine } from "./pair.ts"
 import { clusterFiles } from "./pair-files.ts"
 import { makePairImage } from "./pair-image.ts"
 
-const manual = readFileSync(resolve(import.meta.dirname, "../../docs/services.md"), "utf8")
+const manual = readFileSync(resolve(import.meta.dirname, "../../docs/how-to/set-up/redis-drbd.md"), "utf8")
 const [, section = ""] = /\n## DRBD\n([\s\S]*?)\n## /.exec(manual) ?? []
 const [service = "", settings = "", preparation = ""] = [...section.matchAll(/```\w*\n([\s\S]*?)```/g)].map(
   ([, text]) => text,

@@ -114,7 +114,7 @@ await service-on-a2-again 60 runs_on a2
 
 say FAULT package
 if [ -e /packages/old.rpm ]; then
-  # What docs/installation.md gives in place of a purge.
+  # What docs/how-to/set-up/install.md gives in place of a purge.
   systemctl disable quorumbeat-qnetd
   remove
   rm -rf /etc/quorumbeat /var/lib/quorumbeat /etc/default/quorumbeat /etc/default/quorumbeat.rpmnew

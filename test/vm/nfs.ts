@@ -1,6 +1,6 @@
 /**
  * Two virtual machines with systemd, softdog and one disk that both use, serving NFS with the files and commands of
- * docs/recipes.md. The service is moved, and then its node loses power. A client keeps one mount, one open file and
+ * docs/how-to/set-up/recipes.md. The service is moved, and then its node loses power. A client keeps one mount, one open file and
  * its lock throughout. The client is a network namespace of a1.
  */
 
@@ -10,7 +10,7 @@ import { clusterFiles } from "./pair-files.ts"
 import { makePairImage } from "./pair-image.ts"
 
 const [onBoth = "", onOne = "", toml = "", mount = ""] = blocksBelow(
-  "docs/recipes.md",
+  "docs/how-to/set-up/recipes.md",
   "## An NFS server",
 ).map(({ text }) => text)
 /** The slow machines need a longer watchdog timeout than the nodes of the page. */

@@ -170,7 +170,7 @@ function nextSteps(config: ClusterConfig, draft: Draft, output: string, stop: st
       ...joins,
       ["", `on ${first?.name}, to check all nodes:`, `quorumbeat import apply ${file}${trial}`],
     ]),
-    "Then cut over (docs/migrating.md has the way back):",
+    "Then cut over (docs/how-to/migrate/keepalived-pacemaker.md has the way back):",
     ...aligned([
       ["", "on each node, the active one last:", stop],
       ["", here, `quorumbeat import apply ${file} --yes`],

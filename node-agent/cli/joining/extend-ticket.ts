@@ -82,7 +82,7 @@ export async function extendTicket(
   print(
     `\nsite ${site} may now hold ticket ${ticket}; \`quorumbeat status\` shows whether it is ready to take over`,
   )
-  print(`Clients must follow it there, by DNS or a load balancer: see ${docsDirectory}/two-sites.md`)
+  print(`Clients must follow it there, by DNS or a load balancer: see ${docsDirectory}/tutorial/two-sites.md`)
   return status
 }
 

@@ -113,6 +113,6 @@ export function nextSteps(config: ClusterConfig, site: string): readonly string[
     ...(addressed.length > 0
       ? [`\nA virtual IP works only in its subnet, so choose an unused ADDRESS at ${site}.`]
       : []),
-    `Then make clients follow, by DNS or a load balancer: see ${docsDirectory}/two-sites.md`,
+    `Then make clients follow, by DNS or a load balancer: see ${docsDirectory}/tutorial/two-sites.md`,
   ]
 }

@@ -150,12 +150,14 @@ function refuseHere({ nodes }: ClusterConfig, node: NodeConfig, self: NodeConfig
 function refuseNow(config: ClusterConfig, node: NodeConfig, status: NodeStatus): void {
   const { rights, witness, peers } = status
   if (status.forced !== undefined)
-    throw failure("the configuration cannot change while quorum is forced: see docs/emergency.md")
+    throw failure(
+      "the configuration cannot change while quorum is forced: see docs/how-to/recover/emergency.md",
+    )
   if (!rights.voice.held)
     throw failure(
       `site ${node.site} has no quorum, so it cannot change its nodes: start its other nodes` +
         `${config.witness === undefined ? "" : ", or bring the witness back"}. If that is impossible, see ` +
-        "docs/emergency.md",
+        "docs/how-to/recover/emergency.md",
     )
   if (witness.state === "unreachable" || witness.state === "quarantined")
     throw failure(`the witness is ${witness.state}, and it has to register the change: see quorumbeat status`)

@@ -45,7 +45,7 @@ export function whyWitnessIsNeeded(node: ChangeState, view: View): string | unde
 }
 
 const offline =
-  "stop all agents, give every node the new cluster.toml, and start each with quorumbeat agent --take-file. To run services without absent nodes, see docs/emergency.md instead"
+  "stop all agents, give every node the new cluster.toml, and start each with quorumbeat agent --take-file. To run services without absent nodes, see docs/how-to/recover/emergency.md instead"
 
 /** A proposal cannot be withdrawn, so none is made that is known to wait for the witness. */
 export function refusalOfWitness(

@@ -9,7 +9,7 @@ import type { Phase } from "../replicated/state.ts"
 import { withEntry } from "../step/step.ts"
 import type { Activation, LocalInstance, ServiceState } from "./state.ts"
 
-/** The triggers of transitions, worded as in docs/design.md ("Life of an activation"). */
+/** The triggers of transitions, worded as in docs/develop/design.md ("Life of an activation"). */
 export const occasions = {
   start: "it is assigned, the node holds all leases and is able to start it",
   started: "its start succeeded",

@@ -43,7 +43,7 @@ export const command = describeKind({
       "notify",
       truth,
       false,
-      "The programs are [notify scripts](services.md#notify-scripts), which are also called on a standby.",
+      "The programs are [notify scripts](resources.md#notify-scripts), which are also called on a standby.",
     ).with({ since: 5, inClones: false }),
     fault: optional(
       "fault",

@@ -16,7 +16,7 @@ export const port = describeKind({
     port: required(
       "port",
       integer(1, 65_535),
-      "Port that is [open only on the owner](clients.md#a-gated-port).",
+      "Port that is [open only on the owner](../how-to/set-up/clients.md#a-gated-port).",
     ),
     protocol: withDefault("protocol", oneOf(...transports), "tcp", "For both protocols, add two resources."),
   },

@@ -1,5 +1,5 @@
 // A client in a third network follows services between two sites by DNS, through haproxy and by a routed
-// address, with the recipes of docs/clients.md. After each case, the lab checks that no old owner has
+// address, with the recipes of docs/how-to/set-up/clients.md. After each case, the lab checks that no old owner has
 // answered after the new one.
 
 import { execFileSync } from "node:child_process"

@@ -1,4 +1,4 @@
-// PostgreSQL with real agents, prepared as docs/postgresql.md says: a pair at one site, a machine at another, and the witness.
+// PostgreSQL with real agents, prepared as docs/tutorial/postgresql.md says: a pair at one site, a machine at another, and the witness.
 // Each machine is a container, whose first process is the agent. When that is killed, everything on the machine dies immediately.
 
 import { setTimeout as sleep } from "node:timers/promises"

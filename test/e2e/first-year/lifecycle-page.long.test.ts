@@ -1,4 +1,4 @@
-// The commands of docs/lifecycle.md on machines with systemd, while a client counts its failed requests.
+// The commands of docs/how-to/operate/lifecycle.md on machines with systemd, while a client counts its failed requests.
 // The tests share one cluster, and each continues where the last one ended.
 
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
@@ -11,7 +11,7 @@ import { nameThePages } from "../../support/pages/readme-walk.ts"
 
 vi.setConfig({ testTimeout: 400_000 })
 
-const page = "docs/lifecycle.md"
+const page = "docs/how-to/operate/lifecycle.md"
 const backup = "quorumbeat-backup.tar.gz"
 const nodes = ["a1", "a2"]
 let cluster: SystemdCluster

@@ -1,4 +1,4 @@
-// The commands of docs/routine.md on machines with systemd, while a client counts its failed requests.
+// The commands of docs/how-to/operate/routine.md on machines with systemd, while a client counts its failed requests.
 
 import { execFileSync } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
@@ -11,7 +11,7 @@ const folder = mkdtempSync(join(tmpdir(), "quorumbeat-routine-"))
 const onHost = (commands: string) => execFileSync("sh", ["-ec", commands], { cwd: folder })
 const cluster = await SystemdCluster.create("routine-page", { options: [`--bind=${folder}/disk:/disk`] })
 const [a1, a2] = [cluster.of("a1"), cluster.of("a2")]
-const follow = (heading: string) => cluster.follow("docs/routine.md", heading)
+const follow = (heading: string) => cluster.follow("docs/how-to/operate/routine.md", heading)
 const state = "/var/lib/quorumbeat"
 
 beforeAll(async () => {

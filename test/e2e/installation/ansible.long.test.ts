@@ -42,7 +42,9 @@ beforeAll(async () => {
   expect(deployed).toMatchObject({ changed: true, created: true, public_key: expect.any(String) })
   mockUrl = deployed.url
   variables = { ansible_become: "false", quorumbeat_package: deb, vault_invitation: deployed.invitation }
-  const [playbook] = blocksOf("docs/automation.md").filter(({ language }) => language === "yaml")
+  const [playbook] = blocksOf("docs/how-to/set-up/automation.md").filter(
+    ({ language }) => language === "yaml",
+  )
   writeFileSync(file("site.yml"), playbook?.text ?? "")
 }, 10 * minutes)
 

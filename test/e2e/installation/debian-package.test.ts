@@ -44,7 +44,7 @@ it("it has the documents, with every file that they link to, where cluster.toml 
   const pages = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) =>
     name.endsWith(".md"),
   )
-  expect(pages).toEqual(expect.arrayContaining(["README.md", "docs/operating.md", "protocol/SPEC.md"]))
+  expect(pages).toEqual(expect.arrayContaining(["README.md", "docs/README.md", "protocol/SPEC.md"]))
   const targets = pages.flatMap((page) =>
     [...readFileSync(join(folder, page), "utf8").matchAll(/(?:\]\(|src=")(?!https?:)([^)#"]+)/g)].map(
       ([, link = ""]) => join(folder, dirname(page), link),

@@ -22,12 +22,12 @@ afterAll(async () => {
   removeWorkplace(workplace)
 })
 
-it("its status has the lines and columns of the example in docs/operating.md", async () => {
+it("its status has the lines and columns of the example in docs/reference/status.md", async () => {
   const labelsOf = (text: string): readonly string[] =>
     text
       .split("\n")
       .flatMap((line) => /^[a-z ]+?(?= {2})|^[A-Z]{4}.*/.exec(line)?.[0].replaceAll(/ +/g, " ") ?? [])
-  const example = blocksOf("docs/operating.md").find(({ text }) => text.includes("RESOURCES"))
+  const example = blocksOf("docs/reference/status.md").find(({ text }) => text.includes("RESOURCES"))
   const { output } = await cluster.on("a1", "quorumbeat status")
   expect(labelsOf(example?.text ?? "")).not.toEqual([])
   expect(labelsOf(output)).toEqual(expect.arrayContaining([...labelsOf(example?.text ?? "")]))
@@ -48,16 +48,22 @@ it("explain knows the terms of its status", async () => {
   expect(unexplainedIn(output)).toEqual([])
 })
 
-it.each(["docs/operating.md", "docs/alerts.md", "docs/http-api.md"])(
-  "%s: its commands work on that cluster, one after the other",
-  async (page) => {
-    const blocks = blocksOf(page)
-    expect(blocks.filter(({ machines }) => machines.length > 0)).not.toEqual([])
-    for (const block of blocks) {
-      if (block.text.startsWith("# alerts.toml"))
-        writeFileSync(join(workplace.directory, "own/home/alerts.toml"), block.text)
-      await cluster.run(block)
-    }
-    await cluster.healthy()
-  },
-)
+it.each([
+  "docs/reference/status.md",
+  "docs/how-to/operate/switch-over.md",
+  "docs/how-to/recover/service.md",
+  "docs/how-to/operate/witness.md",
+  "docs/how-to/operate/change-configuration.md",
+  "docs/how-to/recover/investigate.md",
+  "docs/how-to/set-up/alerts.md",
+  "docs/reference/http-api.md",
+])("%s: its commands work on that cluster, one after the other", async (page) => {
+  const blocks = blocksOf(page)
+  expect(blocks.filter(({ machines }) => machines.length > 0)).not.toEqual([])
+  for (const block of blocks) {
+    if (block.text.startsWith("# alerts.toml"))
+      writeFileSync(join(workplace.directory, "own/home/alerts.toml"), block.text)
+    await cluster.run(block)
+  }
+  await cluster.healthy()
+})

@@ -40,7 +40,7 @@ it(
     expect(() => inRoot("-U", file("old"))).toThrow(/libc\.so\.6\(GLIBC_2\.28\)\(64bit\) is needed/)
     inRoot("-U", file("base"), file("old"), file("witness-old"))
     expect(inRoot("--verify", "quorumbeat", "quorumbeat-witness")).toBe("")
-    expect(existsSync(join(root, "usr/share/doc/quorumbeat/docs/configuration.md"))).toBe(true)
+    expect(existsSync(join(root, "usr/share/doc/quorumbeat/docs/reference/configuration.md"))).toBe(true)
     writeFileSync(join(root, "etc/default/quorumbeat"), "edited\n")
     writeFileSync(join(root, "etc/quorumbeat/node.key"), "key\n")
     expect(() => inRoot("-U", file("new"))).toThrow(/quorumbeat = 0.0.1 is needed/)

@@ -42,7 +42,7 @@ it("[GN1] [GN2] another node reports the file, and the advised commands save it 
   shell(`nft -f ${file}`)
   await faults(0)
 
-  const page = readFileSync(join(import.meta.dirname, "../../../docs/services.md"), "utf8")
+  const page = readFileSync(join(import.meta.dirname, "../../../docs/explanation/virtual-ips.md"), "utf8")
   const save = `f=${file}\n${/^f=\/etc\/nftables.conf.*\n([^`]+)/m.exec(page)?.[1]}`
   writeFileSync(file, "old")
   expect(() => shell(`nft() { false; }; ${save}`)).toThrow()

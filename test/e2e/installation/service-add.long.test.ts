@@ -214,7 +214,7 @@ it("a node that is down is named, and repeating the command later disables its u
 })
 
 describe("PostgreSQL on two fresh installations", () => {
-  const command = blocksOf("docs/postgresql.md")[0]?.text.trim() ?? ""
+  const command = blocksOf("docs/tutorial/postgresql.md")[0]?.text.trim() ?? ""
   const psql = (sql: string): string => `cd /; runuser -u postgres -- psql -Atc "${sql}"`
 
   it("is refused with all that has to be done first", async () => {

@@ -1,4 +1,4 @@
-// The commands of docs/two-sites.md, from a running pair to a client that is served again after the loss of that pair's
+// The commands of docs/tutorial/two-sites.md, from a running pair to a client that is served again after the loss of that pair's
 // site. Only the addresses and the zone are replaced by the lab's.
 
 import { writeFileSync } from "node:fs"
@@ -32,7 +32,7 @@ it("a pair becomes two sites, and a client is served again after the loss of the
   onTestFinished(() => bind.stop())
   for (const name of nodes)
     await machines.must(name, `install -D -m 400 ${bind.keyFile} /etc/quorumbeat/web.key`)
-  const blocks = blocksOf("docs/two-sites.md").map((block) => ({
+  const blocks = blocksOf("docs/tutorial/two-sites.md").map((block) => ({
     ...block,
     text: block.text
       .replaceAll("10.2.0.50", virtualIps.south)

@@ -1,4 +1,4 @@
-// The commands of docs/migrating.md replace a running pair of Debian's keepalived, and go back, while a client watches.
+// The commands of docs/how-to/migrate/keepalived-pacemaker.md replace a running pair of Debian's keepalived, and go back, while a client watches.
 
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { waitFor } from "../../support/cluster/waiting.ts"

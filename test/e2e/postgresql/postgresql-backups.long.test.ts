@@ -1,4 +1,4 @@
-// The commands of docs/postgresql-backups.md, with pgBackRest and real agents. The machines have no systemd, so the test
+// The commands of docs/how-to/postgresql/backups.md, with pgBackRest and real agents. The machines have no systemd, so the test
 // starts and stops the agents itself. The repository is a directory that both machines mount.
 
 import { execFileSync } from "node:child_process"
@@ -15,7 +15,7 @@ import { useLab } from "../lab.ts"
 import { startCommand } from "../rehearse/operator.ts"
 
 const [configuration = "", toml = "", setUp = "", backUp = "", ...restores] = blocksOf(
-  "docs/postgresql-backups.md",
+  "docs/how-to/postgresql/backups.md",
 ).map(({ text }) => text)
 const [stop = "", restore = "", handOver = "", reinit = "", elsewhere = ""] = restores
 

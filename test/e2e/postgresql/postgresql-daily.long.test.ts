@@ -1,4 +1,4 @@
-// The commands of daily work, as docs/postgresql.md describes them, on a pair with real agents.
+// The commands of daily work, as docs/how-to/postgresql/operate.md describes them, on a pair with real agents.
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"

@@ -1,4 +1,4 @@
-// The commands of docs/postgresql-from-patroni.md, with Debian's Patroni, its helper scripts and etcd. `systemctl` is
+// The commands of docs/how-to/migrate/patroni.md, with Debian's Patroni, its helper scripts and etcd. `systemctl` is
 // a stand-in that starts Patroni's process and signals only that one, as Debian's unit does.
 
 import { writeFileSync } from "node:fs"
@@ -9,7 +9,7 @@ import { blocksOf } from "../../support/pages/pages.ts"
 import { doubled, longestPause } from "../../support/postgresql/writes.ts"
 
 const [service = "", check = "", pause = "", stop = "", handOver = "", cleanUp = "", ...back] = blocksOf(
-  "docs/postgresql-from-patroni.md",
+  "docs/how-to/migrate/patroni.md",
 ).map(({ text }) => text)
 const [remove = "", cleanStandby = "", startLeader = "", startReplica = ""] = back
 

@@ -1,4 +1,4 @@
-// The commands of docs/postgresql-upgrades.md, from Debian's PostgreSQL to the one in $POSTGRESQL_BIN. Only the
+// The commands of docs/how-to/postgresql/upgrades.md, from Debian's PostgreSQL to the one in $POSTGRESQL_BIN. Only the
 // virtual IP, that directory and the new version's number are replaced. `apt` is a stand-in.
 
 import { execFileSync } from "node:child_process"
@@ -19,8 +19,8 @@ const textsOf = (page: string): readonly string[] =>
       .replaceAll("postgresql/18/", `postgresql/${newest}/`)
       .replaceAll("/opt/pg18/bin", programs),
   )
-const [, oldService = ""] = textsOf("docs/postgresql.md")
-const [install = "", restart = "", ...major] = textsOf("docs/postgresql-upgrades.md")
+const [, oldService = ""] = textsOf("docs/tutorial/postgresql.md")
+const [install = "", restart = "", ...major] = textsOf("docs/how-to/postgresql/upgrades.md")
 const [prepare = "", remove = "", upgrade = "", newService = "", add = "", analyze = "", ...rest] = major
 const [dropOld = "", abort = "", changeBack = "", acceptLoss = "", reinit = ""] = rest
 /** The page's steps share a shell. */

@@ -1,4 +1,4 @@
-// "Force quorum" in docs/corosync.md and docs/proxmox.md, with real Corosync but without Proxmox.
+// "Force quorum" in docs/how-to/corosync/quorum-device.md and docs/how-to/corosync/proxmox.md, with real Corosync but without Proxmox.
 
 import { afterAll, expect, it } from "vitest"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
@@ -20,8 +20,8 @@ function commandsOf(page: string): readonly string[] {
 }
 
 it("a survivor without the witness gets quorum, and the device works again afterwards", async () => {
-  const [force = "", restore = ""] = commandsOf("docs/corosync.md")
-  expect(commandsOf("docs/proxmox.md")).toEqual([force, restore])
+  const [force = "", restore = ""] = commandsOf("docs/how-to/corosync/quorum-device.md")
+  expect(commandsOf("docs/how-to/corosync/proxmox.md")).toEqual([force, restore])
   await hosts.start()
   await hosts.allowSsh(...nodes)
   await hosts.must("n1", `quorumbeat qnetd setup ${await hosts.startWitness(nodes)}`)

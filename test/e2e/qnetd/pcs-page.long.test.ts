@@ -1,4 +1,4 @@
-// docs/corosync.md with real pcs, pcsd and Pacemaker, and a witness with a pinned certificate.
+// docs/how-to/corosync/quorum-device.md with real pcs, pcsd and Pacemaker, and a witness with a pinned certificate.
 
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
@@ -9,7 +9,7 @@ vi.setConfig({ testTimeout: 300_000 })
 
 const workplace = await createWorkplace("pcs")
 const hosts = new CorosyncHosts(workplace, "pcs")
-const blocks = blocksOf("docs/corosync.md").filter(({ machines }) => machines.length > 0)
+const blocks = blocksOf("docs/how-to/corosync/quorum-device.md").filter(({ machines }) => machines.length > 0)
 const [pair, all] = [
   ["n1", "n2"],
   ["n1", "n2", "n3"],

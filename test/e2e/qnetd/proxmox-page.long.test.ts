@@ -1,4 +1,4 @@
-// docs/proxmox.md, and what `qnetd setup` does when something is wrong. Cloudflare and Proxmox are mocks.
+// docs/how-to/corosync/proxmox.md, and what `qnetd setup` does when something is wrong. Cloudflare and Proxmox are mocks.
 
 import { mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -13,7 +13,7 @@ vi.setConfig({ testTimeout: 240_000 })
 const workplace = await createWorkplace("proxmox")
 const hosts = new CorosyncHosts(workplace, "proxmox")
 const nodes = ["n1", "n2"]
-const blocks = blocksOf("docs/proxmox.md").filter(({ machines }) => machines.length > 0)
+const blocks = blocksOf("docs/how-to/corosync/proxmox.md").filter(({ machines }) => machines.length > 0)
 const sharedFile = hosts.file("pve/corosync.conf")
 const lock = hosts.file("pve/priv/lock/file-corosync_conf")
 let firstInvitation: string
@@ -43,7 +43,9 @@ it("five commands give the cluster its third vote, witness and installation incl
   const outputs = [...deployed, ...(await hosts.follow(blocks.slice(1), deployed.join("\n")))]
   expect(outputs).toHaveLength(5)
   expect(blocks.map(({ text }) => text).join()).not.toMatch(/[;&|]/)
-  const shown = blocksOf("docs/proxmox.md").find(({ text }) => text.startsWith("n1: online"))?.text
+  const shown = blocksOf("docs/how-to/corosync/proxmox.md").find(({ text }) =>
+    text.startsWith("n1: online"),
+  )?.text
   const general = (text = ""): string => text.replace(/\d+ ms|https:\S+/g, "")
   expect(general(outputs.at(-1))).toBe(general(shown))
   await hosts.haveVotes(nodes, 3)

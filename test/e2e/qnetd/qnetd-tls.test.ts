@@ -17,7 +17,9 @@ let machines: CorosyncMachines
 function certificates(vote: ThirdVote): ThirdVote {
   const server = "/etc/corosync/qnetd/nssdb"
   const client = "/etc/corosync/qdevice/net/nssdb"
-  const manual = blocksOf("docs/corosync.md").find(({ text }) => text.includes("pk12util"))?.text ?? ""
+  const manual =
+    blocksOf("docs/how-to/corosync/quorum-device.md").find(({ text }) => text.includes("pk12util"))?.text ??
+    ""
   const script = `set -e
 mkdir -p /etc/corosync/qnetd /etc/corosync/qdevice/net
 corosync-qnetd-certutil -i -G

@@ -1,4 +1,4 @@
-// The container and the guest of docs/recipes.md on two nodes with systemd, with real Podman, libvirt and QEMU.
+// The container and the guest of docs/how-to/set-up/recipes.md on two nodes with systemd, with real Podman, libvirt and QEMU.
 // The container is busybox, whose page names the node. Both nodes see the folder with the guest's disk.
 
 import { mkdirSync } from "node:fs"
@@ -12,10 +12,13 @@ import { blocksBelow } from "../../support/pages/pages.ts"
 import { clusterFiles } from "../../vm/pair-files.ts"
 import { guestAddress, makeGuest } from "./tiny-guest.ts"
 
-const [shop = ""] = blocksBelow("docs/recipes.md", "## A podman container").map(({ text }) => text)
-const [onBoth = "", onOne = "", mail = ""] = blocksBelow("docs/recipes.md", "## A libvirt guest").map(
+const [shop = ""] = blocksBelow("docs/how-to/set-up/recipes.md", "## A podman container").map(
   ({ text }) => text,
 )
+const [onBoth = "", onOne = "", mail = ""] = blocksBelow(
+  "docs/how-to/set-up/recipes.md",
+  "## A libvirt guest",
+).map(({ text }) => text)
 const [shopUrl, definition] = ["http://10.0.0.81/", "/etc/quorumbeat/mail.xml"]
 
 const workplace = await createWorkplace("recipes")

@@ -10,7 +10,7 @@ import { takesWrites } from "./replicas.ts"
 
 const ledger = serviceName("ledger")
 
-/** Time in ms after which the nodes, and the witness, must remember a write (docs/limits.md). */
+/** Time in ms after which the nodes, and the witness, must remember a write (docs/reference/limits.md). */
 const rememberedAfter = { nodes: 4_000, witness: 100_000 }
 
 interface Scene {

@@ -66,7 +66,7 @@ export class Archive {
     await statusIsClear(scene)
   }
 
-  /** Restores as docs/postgresql-backups.md says, and returns the numbers that were written. */
+  /** Restores as docs/how-to/postgresql/backups.md says, and returns the numbers that were written. */
   async restore(): Promise<readonly number[]> {
     const folder = this.#create(`restore-${++this.#restores}`)
     const data = await this.#unpack(folder)

@@ -13,7 +13,7 @@ import { ask, open } from "./sessions.ts"
 import { awaitedBy, continued } from "./site-faults.ts"
 import { FailingStep } from "./steps.ts"
 
-/** Time in ms after which the nodes, and the witness, must remember a write (docs/limits.md). */
+/** Time in ms after which the nodes, and the witness, must remember a write (docs/reference/limits.md). */
 const rememberedAfter = { nodes: 6_000, witness: 100_000 }
 /** Time in ms for a node that starts alone to be promoted. The witness may take it for a copy for 45 s (SPEC CP). */
 const aloneFor = 70_000

@@ -1,4 +1,4 @@
-/** The recipes of docs/clients.md, with the addresses of a lab that has two sites of two nodes. */
+/** The recipes of docs/how-to/set-up/clients.md, with the addresses of a lab that has two sites of two nodes. */
 import { plainOfText } from "../../../node-agent/host/files/toml-file.ts"
 import { assert } from "../../../protocol/assert.ts"
 import type { Keys } from "../cluster/cluster-toml.ts"
@@ -14,8 +14,10 @@ const nodes: Readonly<Record<string, string>> = {
 
 /** The only code block that contains `text`. Its networks 10.N.0.0/24 become 10.98.N.0/24. */
 export function recipe(text: string): string {
-  const [block, ...more] = blocksOf("docs/clients.md").filter((each) => each.text.includes(text))
-  assert(block !== undefined && more.length === 0, `docs/clients.md has one block with ${text}`)
+  const [block, ...more] = blocksOf("docs/how-to/set-up/clients.md").filter((each) =>
+    each.text.includes(text),
+  )
+  assert(block !== undefined && more.length === 0, `docs/how-to/set-up/clients.md has one block with ${text}`)
   return block.text.replaceAll(
     /\b10\.(\d)\.0\.(\d+)/g,
     (address, network, host) => nodes[address] ?? `10.98.${network}.${host}`,

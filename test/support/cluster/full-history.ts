@@ -3,7 +3,7 @@ import { wallTime } from "../../../protocol/units.ts"
 import type { Incident } from "../../../worker/alerts/incident.ts"
 import type { Notification } from "../../../worker/alerts/notification.ts"
 
-/** As in docs/limits.md. */
+/** As in docs/reference/limits.md. */
 export const fullHistory = {
   events: 5_000,
   incidents: 2_000,

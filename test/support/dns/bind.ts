@@ -41,7 +41,7 @@ export class Bind {
   /** This key may change the whole zone. */
   readonly keyFile: string
   readonly secret: string
-  /** This key may change only `narrow.lab`, with the grants of docs/clients.md, and the marker of `fault.lab`. */
+  /** This key may change only `narrow.lab`, with the grants of docs/how-to/set-up/clients.md, and the marker of `fault.lab`. */
   readonly weakKeyFile: string
   readonly #plan: BindPlan
   #server: Child | undefined

@@ -1,5 +1,5 @@
 /**
- * An operator who follows docs/migrating.md word for word, on two containers with systemd, nginx and the old
+ * An operator who follows docs/how-to/migrate/keepalived-pacemaker.md word for word, on two containers with systemd, nginx and the old
  * product as Debian installs them. The witness's Cloudflare is a mock.
  */
 import { join } from "node:path"
@@ -15,7 +15,7 @@ import { nameThePages, ReadmeWalk, stepsOf } from "./readme-walk.ts"
 
 /** The commands below a heading of the page. */
 export function blocksAt(heading: string): readonly Block[] {
-  return blocksBelow("docs/migrating.md", heading)
+  return blocksBelow("docs/how-to/migrate/keepalived-pacemaker.md", heading)
 }
 
 export class CutOver {

@@ -1,7 +1,7 @@
 /**
  * An operator's computer and some hosts, on which nothing but Quorumbeat is installed. Everything that needs
  * the internet is replaced: /opt/quorumbeat is this program instead of a clone, and the witness is the one that
- * docs/witness.md runs, behind HTTPS, or one that is deployed to a mock of Cloudflare.
+ * docs/how-to/set-up/witness.md runs, behind HTTPS, or one that is deployed to a mock of Cloudflare.
  */
 import { execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
@@ -135,7 +135,9 @@ export class PageMachines {
 
   /** On the operator's computer, with the keys that are in its home. */
   async startWitness(): Promise<void> {
-    const [witness] = blocksOf("docs/witness.md").filter(({ text }) => /^quorumbeat witness --/.test(text))
+    const [witness] = blocksOf("docs/how-to/set-up/witness.md").filter(({ text }) =>
+      /^quorumbeat witness --/.test(text),
+    )
     const proxy = [process.execPath, join(import.meta.dirname, "https-proxy.ts")]
     const files = ["https.pem", "https.key"].map((name) => this.#file(name))
     await this.must("own", `${[...proxy, ...files].join(" ")} 8787 & ${witness?.text.trim()} &`)

@@ -20,7 +20,9 @@ export interface Block {
 
 /** Paths from the root. */
 export function pages(): readonly string[] {
-  const manual = readdirSync(join(root, "docs")).filter((name) => name.endsWith(".md"))
+  const manual = readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" }).filter((name) =>
+    name.endsWith(".md"),
+  )
   return ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", ...manual.map((name) => `docs/${name}`)]
 }
 

@@ -1,4 +1,4 @@
-/** PostgreSQL on several machines, at one site or at several, with real agents, prepared as docs/postgresql.md says. */
+/** PostgreSQL on several machines, at one site or at several, with real agents, prepared as docs/tutorial/postgresql.md says. */
 import { appendFileSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"

@@ -23,6 +23,6 @@ describe.each(fixes)("the fix $name", ({ name, patches, course }) => {
   })
 
   it("is in the manual", () => {
-    expect(read("docs/testing.md")).toContain(`| \`${name}\` |`)
+    expect(read("docs/develop/testing.md")).toContain(`| \`${name}\` |`)
   })
 })

@@ -1,4 +1,4 @@
-/** The catalogue of events. `RECORD=1` writes its table into docs/alerts.md. */
+/** The catalogue of events. `RECORD=1` writes its table into docs/reference/alerts.md. */
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it } from "vitest"
@@ -8,8 +8,8 @@ import { wallTime } from "../../../protocol/units.ts"
 import { newEvent } from "../../../worker/alerts/new-event.ts"
 
 // docs.test.ts checks the commands and links of the page, and with them those of each advice.
-it("docs/alerts.md has the table of incidents", () => {
-  const path = join(import.meta.dirname, "../../../docs/alerts.md")
+it("docs/reference/alerts.md has the table of incidents", () => {
+  const path = join(import.meta.dirname, "../../../docs/reference/alerts.md")
   const between = /(<!-- incidents: [^\n]* -->\n)(.*?)(<!-- end of incidents -->)/s
   const table = [
     ["Kind", "Severity", "Meaning", "After", "What to do"],
@@ -28,7 +28,7 @@ function rowsOf(kind: string, entry: CatalogueEntry): readonly (readonly string[
   const { severity, noun, title, advice, manual } = entry
   const after =
     entry.effect === "happens" ? "one-off" : entry.forMs === 0 ? "0 s" : `${entry.forMs / 1_000} s`
-  const more = manual === undefined ? "" : ` [Details](${manual})`
+  const more = manual === undefined ? "" : ` [Details](../${manual})`
   return [[`\`${kind}\``, severity, `${noun} ${title}`, after, `${advice}${more}`]]
 }
 

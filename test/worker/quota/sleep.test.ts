@@ -158,7 +158,7 @@ describe("[A5] with a full history", () => {
     const { rowsWritten } = await platform.costOf(() => cluster.describe())
     console.log(`the migration writes ${rowsWritten} rows`)
     expect(rowsWritten).toBeGreaterThan(fullHistory.events)
-    expect(rowsWritten, "the figure in docs/stored-data.md").toBeLessThan(11_500)
+    expect(rowsWritten, "the figure in docs/reference/files.md").toBeLessThan(11_500)
     expect(await dump(cluster)).toEqual(before)
     expect((await platform.costOf(() => keepalive(cluster, 1))).rowsRead).toBeLessThanOrEqual(
       rowsReadPerRequest.waking,

@@ -291,7 +291,7 @@ const suggestionsMax = 5
 
 function missingKind(kind: string, suggests: boolean): string {
   const near = suggests ? nearest(kind, Object.keys(catalogue)) : undefined
-  return `there is no incident kind ${kind}; ${near === undefined ? "docs/alerts.md lists the kinds" : `did you mean ${near}?`}`
+  return `there is no incident kind ${kind}; ${near === undefined ? "docs/reference/alerts.md lists the kinds" : `did you mean ${near}?`}`
 }
 
 function refused(path: ConfigPath, url: string, policy: TargetPolicy): readonly Problem[] {

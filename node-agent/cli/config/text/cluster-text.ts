@@ -33,7 +33,7 @@ export interface NewCluster {
   readonly salt?: string
 }
 
-export const referenceComment = `# \`man 5 quorumbeat\` and ${docsDirectory}/configuration.md describe every key.`
+export const referenceComment = `# \`man 5 quorumbeat\` and ${docsDirectory}/reference/configuration.md describe every key.`
 
 export function newClusterText({ name, node, witness, address, profile, salt }: NewCluster): string {
   const parts = [

@@ -32,7 +32,10 @@ export const corosyncChecks: readonly Check[] = [
         .flatMap(({ configured = [], algorithm = "", wait_for_all: waitsForAll = false }) => [
           ...drawbacksOf(configured.length, algorithm, waitsForAll),
         ])
-      return faultsOr([...findings, ...drawbacks.map((each) => warn(each, "see docs/corosync.md"))], text)
+      return faultsOr(
+        [...findings, ...drawbacks.map((each) => warn(each, "see docs/how-to/corosync/quorum-device.md"))],
+        text,
+      )
     },
   },
   witnessRouteCheck,

@@ -177,8 +177,9 @@ export function questionsOf(primitive: Primitive, { agent, unit }: Table): reado
         "and the gate, so they must not write anywhere else.",
     agent === "ocf:heartbeat:redis" &&
       form === "promotable" &&
-      `prepare Redis for ${id} as docs/services.md describes; it needs \`appendonly yes\`.`,
-    isPostgresql(primitive) && `prepare the existing database of ${id} as docs/postgresql.md describes.`,
+      `prepare Redis for ${id} as docs/how-to/set-up/redis-drbd.md describes; it needs \`appendonly yes\`.`,
+    isPostgresql(primitive) &&
+      `prepare the existing database of ${id} as docs/tutorial/postgresql.md describes.`,
     standard === "lsb" && `${id} was an init script. Check that systemd knows it as ${unit}.`,
   ]
   return questions.filter((question) => question !== false)

@@ -117,7 +117,7 @@ export class Books {
     this.#broken.add(`${node}:${service}`)
   }
 
-  /** The node went back, and nothing within its reach remembers the later writes (docs/limits.md). */
+  /** The node went back, and nothing within its reach remembers the later writes (docs/reference/limits.md). */
   excuse(node: NodeId, service: ServiceName): void {
     this.#excused.add(`${node}:${service}`)
   }

@@ -60,7 +60,7 @@ describe("quorumbeat explain", () => {
   })
 
   it("knows every reason_code in the manual", async () => {
-    const manual = readFileSync(new URL("../../../../docs/operating.md", import.meta.url), "utf8")
+    const manual = readFileSync(new URL("../../../../docs/reference/status.md", import.meta.url), "utf8")
     const [, table = ""] = /\| `reason_code` \|.*\n([\s\S]*?)\n\n/.exec(manual) ?? []
     const codes = table.split("\n").flatMap((row) => row.split("|")[1]?.match(/(?<=`)[a-z-]+(?=`)/g) ?? [])
     expect(codes).toContain("needs-confirmation")

@@ -1,4 +1,4 @@
-/** The phases of a service on its node. `RECORD=1` writes their table into docs/design.md. */
+/** The phases of a service on its node. `RECORD=1` writes their table into docs/develop/design.md. */
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, test } from "vitest"
@@ -60,8 +60,8 @@ test("[H4] a transition that the table does not have is a broken invariant", () 
   expect(node.activations.get(ledger)?.phase).toBe("stopped")
 })
 
-describe("docs/design.md", () => {
-  const path = join(import.meta.dirname, "../../../../docs/design.md")
+describe("docs/develop/design.md", () => {
+  const path = join(import.meta.dirname, "../../../../docs/develop/design.md")
   const between = /(<!-- transitions: [^\n]* -->\n)(.*?)(<!-- end of transitions -->)/s
 
   test("has the table of transitions", () => {

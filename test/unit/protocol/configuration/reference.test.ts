@@ -1,7 +1,4 @@
-/**
- * docs/configuration.md has the tables that the description of the keys gives; `RECORD=1` writes them into
- * it.
- */
+/** The reference has the tables that the description of the keys gives. `RECORD=1` writes them. */
 
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -15,12 +12,12 @@ import type { Keys } from "../../../../protocol/configuration/schema.ts"
 import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
 import { accepted, oneSite, parse } from "../../../support/config-builder.ts"
 
-const path = join(import.meta.dirname, "../../../../docs/configuration.md")
+const path = join(import.meta.dirname, "../../../../docs/reference/configuration.md")
 const profileNames = ["industrial", "energy", "fast", "relaxed"] as const
 const isRecording = process.env.RECORD === "1"
 const described = describeTables({ heading: "cluster.toml", groups: fileOf(kinds).groups })
 
-describe("docs/configuration.md", () => {
+describe("docs/reference/configuration.md", () => {
   if (isRecording) writeFileSync(path, recorded(readFileSync(path, "utf8")))
   const page = readFileSync(path, "utf8")
 

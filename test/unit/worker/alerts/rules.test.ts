@@ -211,7 +211,7 @@ describe("matchers", () => {
 })
 
 it("every error about a complete file with one wrong line is in our words, and quotes no value", () => {
-  const manual = readFileSync("docs/alerts.md", "utf8")
+  const manual = readFileSync("docs/how-to/set-up/alerts.md", "utf8")
   const rules =
     /```toml\n(# alerts.toml with every kind of rule\n[^`]*(?:`[^`\n]+`[^`]*)*)```/.exec(manual)?.[1] ?? ""
   const receivers = receiverSchema.options.map(({ entries }, index) => {
