@@ -114,8 +114,11 @@ export class PageMachines {
 
   /** Runs a command at a terminal, in the background, types the answers, and returns the token that it prints. */
   async tokenFrom(name: MachineName, command: string, answers: readonly string[]): Promise<string> {
-    const typed = answers.map((answer) => `echo '${answer}'; sleep 0.3`)
-    const input = ["sleep 2", ...typed, "exec tail -f typed"].join("; ")
+    // A prompt is the only output that does not end its line.
+    const prompted = 'until [ -n "$(tail -c 1 printed 2>/dev/null)" ]; do sleep 0.1; done'
+    const next = 'while [ "$(wc -l <printed)" = "$lines" ]; do sleep 0.1; done'
+    const typed = answers.map((answer) => `${prompted}; lines=$(wc -l <printed); echo '${answer}'; ${next}`)
+    const input = [...typed, "exec tail -f typed"].join("; ")
     await this.must(
       name,
       `rm -f printed; : >typed; (${input}) | script -qfec '${command}' printed >/dev/null &`,
