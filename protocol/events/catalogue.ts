@@ -23,7 +23,7 @@ export const catalogue = catalogueOf({
   "node-up": ends(["node-down", "fence-needed", "fence-failed"], "node", "is up"),
   "node-flapping": happens("warning", "node", "is flapping: it loses frames or keeps breaking the ring", {
     advice: "Check its cable, interface and switch port. `quorumbeat ping NODE` measures the loss.",
-    manual: "how-to/recover/node.md#a-node-is-flapping",
+    manual: "how-to/recover/network.md#a-node-is-flapping",
   }),
   "node-copied": opens("critical", "node", "has a duplicate: a copy of its machine posts to the witness", {
     advice: "Shut down the cloned or restored machine, then run `quorumbeat status`.",
@@ -187,13 +187,13 @@ export const catalogue = catalogueOf({
   "service-in-sync": ends(["service-alone", "service-waits"], "service", "has in-sync replicas again"),
   "service-exposed": opens("warning", "service", "would not survive the loss of its site", {
     advice: "The `site loss` line of `quorumbeat status` gives the reason and the next step.",
-    manual: "how-to/recover/site.md#read-the-status",
+    manual: "how-to/postgresql/two-sites.md#read-the-status",
     forMs: millis(30_000),
   }),
   "service-covered": ends(["service-exposed"], "service", "no longer lacks a failover site"),
   "service-stalled": opens("critical", "service", "accepts no writes: it is waiting for another site", {
     advice: "Restore the connection between the sites, or to the witness. See `quorumbeat status`.",
-    manual: "how-to/recover/site.md#writes-wait",
+    manual: "how-to/recover/database.md#writes-wait",
   }),
   "service-unstalled": ends(["service-stalled"], "service", "no longer waits for another site"),
   "replica-fault": happens("warning", "service", "has an instance with a fault", {
@@ -203,12 +203,12 @@ export const catalogue = catalogueOf({
   "writes-missing": opens("critical", "node", "has acknowledged writes that the primary lacks", {
     advice:
       "The primary runs on data that was rolled back. Run `quorumbeat service stop SERVICE`, then decide which history to keep.",
-    manual: "how-to/recover/service.md#the-primary-lacks-acknowledged-writes",
+    manual: "how-to/recover/database.md#the-primary-lacks-acknowledged-writes",
   }),
   "writes-settled": ends(["writes-missing"], "node", "no longer conflicts with the primary"),
   "data-diverged": opens("warning", "node", "has diverged data that may contain acknowledged writes", {
     advice: "Read the `README` in the directory that the event names, recover what you need, then delete it.",
-    manual: "how-to/postgresql/operate.md#diverged-data",
+    manual: "how-to/recover/database.md#diverged-data",
   }),
   "diverged-data-removed": ends(["data-diverged"], "node", "no longer has diverged data"),
 

@@ -38,7 +38,7 @@ interface Display {
 interface Alert<Kind> extends Display {
   /** What the operator should do. */
   readonly advice: string
-  /** The section of the manual that has more, for example `how-to/recover/site.md#writes-wait`. */
+  /** The section of the manual that has more, for example `how-to/recover/database.md#writes-wait`. */
   readonly manual?: string
   /** While one of these fires for the same node, link or sites, this incident is inhibited. */
   readonly explainedBy?: readonly Kind[]

@@ -54,7 +54,7 @@ describe("configurations on the pages", () => {
   it.each(toml.filter((block) => !isAlerts(block)))(
     "$page:$line is a whole file, or fits into the README's cluster",
     ({ text, page }) => {
-      const cluster = page === "docs/tutorial/two-sites.md" ? twoSites() : readmeCluster()
+      const cluster = page.endsWith("/two-sites.md") ? twoSites() : readmeCluster()
       const part = plainOfText(text)
       expect(part).toBeDefined()
       const isWhole = text.startsWith("# /etc/quorumbeat/cluster.toml")

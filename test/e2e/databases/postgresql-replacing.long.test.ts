@@ -76,7 +76,7 @@ async function restart(): Promise<void> {
 /** Runs the recipe of the manual. */
 function expectRowsIn(entry: string | undefined): void {
   const [recipe = ""] =
-    /^copy=\$\(mktemp[^`]*/m.exec(readFileSync("docs/how-to/postgresql/operate.md", "utf8")) ?? []
+    /^copy=\$\(mktemp[^`]*/m.exec(readFileSync("docs/how-to/recover/database.md", "utf8")) ?? []
   const adapted = recipe.replace("orders shop", "written postgres").replace("/var/tmp", '"$PWD"')
   const dump = shell(`PATH=${programs}:$PATH SAVED=${a1.data}.diverged/${entry}\n${adapted}cat orders.sql`)
   expect(dump).toContain("VALUES (78)")

@@ -1,4 +1,4 @@
-// The commands of docs/how-to/operate/lifecycle.md on machines with systemd, while a client counts its failed requests.
+// The guides to replacing, restoring and uninstalling, with systemd, while a client counts its failed requests.
 // The tests share one cluster, and each continues where the last one ended.
 
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
@@ -6,12 +6,11 @@ import { withVersion } from "../../../node-agent/cli/config/text/cluster-text.ts
 import { TomlEditor } from "../../../node-agent/cli/config/text/toml-editor.ts"
 import { nginx, postgresql } from "../../support/containers/containers.ts"
 import { SystemdCluster } from "../../support/first-year/systemd-cluster.ts"
-import { type Block, blocksBelow } from "../../support/pages/pages.ts"
+import { type Block, blocksBelow, guideWith } from "../../support/pages/pages.ts"
 import { nameThePages } from "../../support/pages/readme-walk.ts"
 
 vi.setConfig({ testTimeout: 400_000 })
 
-const page = "docs/how-to/operate/lifecycle.md"
 const backup = "quorumbeat-backup.tar.gz"
 const nodes = ["a1", "a2"]
 let cluster: SystemdCluster
@@ -25,10 +24,10 @@ afterAll(() => cluster.end(), 60_000)
 const on = (name: string, commands: string) => cluster.of(name).must(commands)
 const download = (name: string, file: string) => on(name, `base64 -w0 ${file}`)
 const upload = (name: string, file: string, data: string) => on(name, `echo ${data} | base64 -d >${file}`)
-const backUp = () => cluster.follow(page, "## Back up the cluster's files")
+const backUp = () => cluster.follow("## Back up the cluster's files")
 
 function step(heading: string, index: number): Block {
-  const block = blocksBelow(page, `## ${heading}`)[index]
+  const block = blocksBelow(guideWith(heading), heading)[index]
   if (block === undefined) throw new Error(`"${heading}" has no block ${index}`)
   return block
 }
@@ -65,14 +64,19 @@ it("an interrupted invitation leaves no token file", () =>
 it("replaces a dead node", () =>
   withoutFailures("replace a dead node", async () => {
     await replaceMachine("a2")
-    await cluster.join("a2", "a1", step("Replace a dead node", 0).text, step("Replace a dead node", 1).text)
+    await cluster.join(
+      "a2",
+      "a1",
+      step("## Replace a dead node", 0).text,
+      step("## Replace a dead node", 1).text,
+    )
     await cluster.healthy(...nodes)
   }))
 
 it("names the outdated key of a backup from before the replacement", async () => {
   await upload("a2", backup, beforeReplacement)
   await on("a2", "systemctl stop quorumbeat; cp -p /etc/quorumbeat/node.key .; rm -r /var/lib/quorumbeat")
-  await cluster.run({ ...step("Restore all nodes", 0), machines: ["a2"] })
+  await cluster.run({ ...step("## Restore all nodes", 0), machines: ["a2"] })
   await cluster.of("a2").until("quorumbeat status | grep 'node.key is no longer the key'")
   await cluster.of("a1").until("quorumbeat status | grep 'a2 cannot reach the witness'")
   await on("a2", "cp -p node.key /etc/quorumbeat; systemctl restart quorumbeat")
@@ -86,9 +90,9 @@ it("restores one node from a backup with an old ring key and an old file", () =>
     await on("a1", "quorumbeat key rotate; quorumbeat link change 1 a1=10.0.0.1:5415 a2=10.0.0.2:5415 --yes")
     await replaceMachine("a2")
     await upload("a2", backup, saved)
-    await cluster.run(step("Restore one node", 0))
+    await cluster.run(step("## Restore one node", 0))
     await upload("a2", "quorumbeat-current.tar.gz", await download("a1", "quorumbeat-current.tar.gz"))
-    await cluster.run(step("Restore one node", 1))
+    await cluster.run(step("## Restore one node", 1))
     await cluster.healthy(...nodes)
   }))
 
@@ -99,9 +103,9 @@ it("restores all nodes, which get a later change from the witness", async () => 
   await cluster.countRequests("lose and restore all nodes", async () => {
     await Promise.all(nodes.map(replaceMachine))
     for (const [index, name] of nodes.entries()) await upload(name, backup, saved[index] ?? "")
-    await cluster.run(step("Restore all nodes", 0))
+    await cluster.run(step("## Restore all nodes", 0))
     await cluster.of("a1").until("quorumbeat status | grep 'which witness to trust'")
-    await cluster.run(step("Restore all nodes", 1))
+    await cluster.run(step("## Restore all nodes", 1))
     await cluster.healthy(...nodes)
   })
   await on("a1", "quorumbeat service remove later --yes")
@@ -125,7 +129,7 @@ it("[LC30] removes a site that is cut off, and tells it when it returns", async 
   await withoutFailures("remove a site that is cut off", async () => {
     cluster.containers.network.unplug("b1")
     await a1.until("quorumbeat status | grep 'site south is silent'")
-    await a1.must(`EDITOR="cp /var/tmp/edited.toml"\n${step("Remove a site that is cut off", 0).text}`)
+    await a1.must(`EDITOR="cp /var/tmp/edited.toml"\n${step("## Remove a site that is cut off", 0).text}`)
     await cluster.healthy(...nodes)
     const repeated = await a1.run("quorumbeat config apply new.toml --destroyed south --yes")
     expect(repeated.output).toContain("no differences from the active configuration")
@@ -173,7 +177,7 @@ async function whileWriting(title: string, task: () => Promise<unknown>): Promis
 
 it("changes a node's address", () =>
   whileWriting("change a node's address", async () => {
-    await cluster.follow(page, "## Change a node's addresses")
+    await cluster.follow("## Change a node's addresses")
     await cluster
       .of("witness")
       .until(`${psql} -c 'SELECT client_addr FROM pg_stat_replication' | grep 10.0.0.12`)
@@ -182,7 +186,7 @@ it("changes a node's address", () =>
 
 it("changes the witness's address", () =>
   withoutFailures("change the witness's address", async () => {
-    const heading = "Change the address of your own witness"
+    const heading = "## Change the address of your own witness"
     const [invitation = ""] = /qbw1\S+/.exec(await cluster.run(step(heading, 0))) ?? []
     await on("a1", step(heading, 1).text.replace("INVITATION", invitation))
     await cluster.run(step(heading, 2))
@@ -190,7 +194,7 @@ it("changes the witness's address", () =>
     expect(await on("witness", "quorumbeat history --cluster office")).toContain("south")
   }))
 
-const uninstall = "Uninstall and keep the services running"
+const uninstall = "# Uninstall and keep the services running"
 const processes = () => on("a1", "head -qn1 /run/nginx.pid /var/lib/postgresql/15/main/postmaster.pid")
 
 it("[LC31] ends the cluster without a restart of nginx or PostgreSQL, and goes back", async () => {
@@ -219,7 +223,7 @@ it("[LC31] ends the cluster without a restart of nginx or PostgreSQL, and goes b
 it("[LC31] uninstalls, and leaves only the services, which start at boot", async () => {
   const a1 = cluster.of("a1")
   const before = await processes()
-  await whileWriting("uninstall", () => cluster.follow(page, `## ${uninstall}`))
+  await whileWriting("uninstall", () => cluster.follow(uninstall))
   expect(await processes()).toBe(before)
   for (const name of nodes)
     expect(

@@ -1,4 +1,4 @@
-// The commands of docs/how-to/operate/routine.md on machines with systemd, while a client counts its failed requests.
+// The guides to routine work on machines with systemd, while a client counts its failed requests.
 
 import { execFileSync } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
@@ -11,7 +11,6 @@ const folder = mkdtempSync(join(tmpdir(), "quorumbeat-routine-"))
 const onHost = (commands: string) => execFileSync("sh", ["-ec", commands], { cwd: folder })
 const cluster = await SystemdCluster.create("routine-page", { options: [`--bind=${folder}/disk:/disk`] })
 const [a1, a2] = [cluster.of("a1"), cluster.of("a2")]
-const follow = (heading: string) => cluster.follow("docs/how-to/operate/routine.md", heading)
 const state = "/var/lib/quorumbeat"
 
 beforeAll(async () => {
@@ -45,14 +44,14 @@ async function bothSay(pattern: string): Promise<void> {
 
 task("patching refuses no connection", async () => {
   const { refused } = await cluster.countRequests("patch and reboot", () =>
-    follow("## Patch and reboot the nodes"),
+    cluster.follow("# Patch and reboot the nodes"),
   )
   expect(refused).toBe(0)
   expect(await a2.must("quorumbeat history")).not.toContain("has failed")
 })
 
 task("a renamed host stays its node, even with the name of another one", async () => {
-  const { failed } = await cluster.countRequests("rename a host", () => follow("## Rename a host"))
+  const { failed } = await cluster.countRequests("rename a host", () => cluster.follow("## Rename a host"))
   expect(failed).toBe(0)
   expect((await a2.run("quorumbeat doctor")).output).not.toContain("has no node")
   expect(await a2.must("quorumbeat join --ensure")).toContain("a2 is already a node")
@@ -62,12 +61,12 @@ task("a renamed host stays its node, even with the name of another one", async (
 
 task("the cluster shuts down and starts again", async () => {
   await cluster.countRequests("shut down and start", async () => {
-    await follow("## Shut the cluster down")
+    await cluster.follow("# Shut the cluster down")
     await cluster.of("witness").turnOn()
     await Promise.all([a1.turnOn(), a2.turnOn()])
     await bothSay("alive: a[12], a[12]")
     await bothSay("web stopped.*operator")
-    await follow("### Start it again")
+    await cluster.follow("## Start it again")
   })
 })
 
@@ -86,7 +85,9 @@ systemd-run --unit filler sh -c 'while :; do dd if=/dev/zero bs=1k >>/disk/apt/a
   await a1.turnOn()
   await bothSay("next failure survived")
   await a2.must("systemctl stop filler")
-  const { failed } = await cluster.countRequests("free the disk", () => follow("## A standby's disk is full"))
+  const { failed } = await cluster.countRequests("free the disk", () =>
+    cluster.follow("## A standby's disk is full"),
+  )
   expect(failed).toBe(0)
 })
 

@@ -11,7 +11,7 @@ import { now, waitFor } from "../cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../cluster/workplace.ts"
 import type { Container } from "../containers/container.ts"
 import { Containers, type ContainersPlan, nginx } from "../containers/containers.ts"
-import { type Block, blocksBelow } from "../pages/pages.ts"
+import { type Block, blocksBelow, guideWith } from "../pages/pages.ts"
 import { nameThePages, servedBy } from "../pages/readme-walk.ts"
 
 export interface SystemdClusterPlan extends Omit<ContainersPlan, "names" | "packages"> {
@@ -95,7 +95,8 @@ export class SystemdCluster {
   }
 
   /** Runs the shell blocks between a heading and the next one. Returns what they print. */
-  async follow(page: string, heading: string): Promise<string> {
+  async follow(heading: string): Promise<string> {
+    const page = guideWith(heading)
     const blocks = blocksBelow(page, heading).filter(({ language }) => language === "sh")
     if (blocks.length === 0) throw new Error(`${page} has no commands below "${heading}"`)
     let printed = ""

@@ -55,6 +55,15 @@ export function blocksBelow(page: string, heading: string): readonly Block[] {
   return blocksOf(page).filter(({ line }) => first >= 0 && first < line && (end < 0 || line < end))
 }
 
+/** The one how-to guide that has this heading. */
+export function guideWith(heading: string): string {
+  const [page, ...others] = pages().filter(
+    (each) => each.startsWith("docs/how-to/") && textOf(each).split("\n").includes(heading),
+  )
+  if (page === undefined || others.length > 0) throw new Error(`expected one guide with "${heading}"`)
+  return page
+}
+
 /** A page without its blocks. */
 export function textOf(page: string): string {
   return readPage(page).replaceAll(/^```[\s\S]*?^```$/gm, "")
