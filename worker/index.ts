@@ -23,7 +23,7 @@
 
 import { type Context, Hono } from "hono"
 import type { RouterRoute } from "hono/types"
-import { expositionType } from "../protocol/exposition.ts"
+import { exposition, expositionType } from "../protocol/exposition.ts"
 import { err, ok, type Result } from "../protocol/result.ts"
 import { passHeader } from "../protocol/witness/place.ts"
 import { documentsPerPostMax, encodePostReplies, parsePost } from "../protocol/witness/summaries.ts"
@@ -55,7 +55,7 @@ import { assetOf } from "./http/dashboard/assets.ts"
 import { createDashboard } from "./http/dashboard/routes.ts"
 import { claimInvitation, doubtInvitation, invitationRoutes, register } from "./http/invitations.ts"
 import { describeKeyUse } from "./http/key-use.ts"
-import { metricsOf } from "./http/metrics.ts"
+import { witnessMetrics } from "./http/metrics.ts"
 import { allowOrigins } from "./http/origins.ts"
 import { moveCluster, placeForRegistration } from "./http/placement.ts"
 import { answerPost } from "./http/posts.ts"
@@ -161,7 +161,7 @@ app.get("/v1/clusters/:cluster/metrics", async (context) => {
     shedScrapers.set(scraper, readClock() + 1_000 * scrapesPauseSeconds)
     return metricsShed()
   }
-  return new Response(metricsOf(described), { headers: { "content-type": expositionType } })
+  return new Response(exposition(witnessMetrics(described)), { headers: { "content-type": expositionType } })
 })
 
 // All routes below need a credential.

@@ -1,6 +1,6 @@
 /**
  * README.md, ARCHITECTURE.md, CHANGELOG.md and the pages in `docs/`: their configurations are valid, their commands exist with the
- * options that they show, their links resolve, and their tables say what the program does. `test/e2e/installation/docs.test.ts`
+ * options that they show, and their links resolve. `test/e2e/installation/docs.test.ts`
  * runs the commands themselves. `docs/reference/configuration.md` has a test of its own.
  */
 
@@ -150,20 +150,7 @@ function isBroken(page: string, link: string): boolean {
   return !existsSync(join(root, target)) || (anchor !== undefined && !anchorsOf(target).includes(anchor))
 }
 
-describe("tables and examples on the pages", () => {
-  it("docs/reference/http-api.md has every request that the witness serves", () => {
-    const { paths } = JSON.parse(readFileSync(join(root, "worker/openapi.json"), "utf8"))
-    const served = Object.entries<object>(paths).flatMap(([path, methods]) =>
-      Object.keys(methods).map((method) =>
-        `${method.toUpperCase()} ${path.replace("/v1/clusters/{cluster}", "")}`.trim(),
-      ),
-    )
-    const rows = tableRows("docs/reference/http-api.md", "Request").map(([request]) => request)
-    const ofClusters = (requests: readonly (string | undefined)[]) =>
-      requests.filter((request) => !request?.includes("/v1/")).sort()
-    expect(ofClusters(rows)).toEqual(ofClusters(served))
-  })
-
+describe("examples on the pages", () => {
   it("docs/reference/files.md shows a state.json that an agent reads", () => {
     const example = blocks.find(
       ({ page, text }) => page === "docs/reference/files.md" && text.includes("sha256"),
@@ -211,18 +198,4 @@ function anchorsOf(page: string): readonly string[] {
       .replaceAll(/[^\w\- ]/g, "")
       .replaceAll(" ", "-"),
   )
-}
-
-/** The cells of all tables of a page whose first column has this heading, without marks of code. */
-function tableRows(page: string, heading: string): readonly (readonly string[])[] {
-  const cells = (line: string): string[] =>
-    line
-      .split("|")
-      .slice(1, -1)
-      .map((cell) => cell.trim().replaceAll("`", ""))
-  const tables = textOf(page).match(/(^\|.*\n)+/gm) ?? []
-  return tables
-    .map((table) => table.trim().split("\n").map(cells))
-    .filter(([first]) => first?.[0] === heading)
-    .flatMap((rows) => rows.slice(2))
 }

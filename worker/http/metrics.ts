@@ -1,5 +1,5 @@
 /** Exports the witness's state of a cluster as Prometheus metrics. Pure. */
-import { exposition, type Metric, type Sample } from "../../protocol/exposition.ts"
+import type { Metric, Sample } from "../../protocol/exposition.ts"
 import { outcomes, verdictStates } from "../../protocol/verdict.ts"
 import type { Described } from "../cluster/dashboard/described.ts"
 
@@ -14,7 +14,7 @@ interface Description extends Described {
 }
 
 /** `description` is the JSON of that response. */
-export function metricsOf(description: string): string {
+export function witnessMetrics(description: string): readonly Metric[] {
   const { cluster, verdict, sites, nodes, leases, quota, incidents, deliveries } = JSON.parse(
     description,
   ) as Description
@@ -24,7 +24,7 @@ export function metricsOf(description: string): string {
   }
   const oneOf = (label: string, all: readonly string[], current = "unknown"): readonly Sample[] =>
     all.map((each) => ({ labels: { [label]: each }, value: Number(each === current) }))
-  return exposition([
+  return [
     gauge(
       "verdict",
       "The verdict that the nodes report: 1 for the current state.",
@@ -82,7 +82,7 @@ export function metricsOf(description: string): string {
         ({ count = 1 }) => count,
       ),
     ),
-  ])
+  ]
 }
 
 /** One sample for each set of labels. */

@@ -98,6 +98,6 @@ function rowOf(name: string, option: Option): Definition {
   ]
 }
 
-function spellingOf(name: string, option: Option): string {
+export function spellingOf(name: string, option: Option): string {
   return `--${name} ${placeholderOf(option) ?? ""}`.trimEnd()
 }

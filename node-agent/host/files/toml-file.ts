@@ -16,7 +16,7 @@ import { readBounded } from "./bounded.ts"
 import { decodeText } from "./text.ts"
 
 /** A configuration of 64 nodes and 32 services has about 100 KB. A larger file is not a configuration. */
-const fileBytesMax = 262_144
+export const fileBytesMax = 262_144
 
 /** Returns lines to print after the errors of a text. */
 export type Advise = (errors: readonly LocatedError[], text: string) => readonly string[]

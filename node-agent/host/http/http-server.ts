@@ -33,7 +33,7 @@ export interface HttpService {
 /** Time limit in ms for receiving a request. The response may take longer. */
 const receiveTimeout = 30_000
 /** Leaves most of the usual 1024 file descriptors to the rest of the process. */
-const connectionsMax = 256
+export const connectionsMax = 256
 
 /** With `tls` the server uses HTTPS. */
 export function createHttpServer(service: HttpService, tls?: ServerOptions): Server {

@@ -1,26 +1,16 @@
 /** The catalogue of events. `RECORD=1` writes its table into docs/reference/alerts.md. */
-import { readFileSync, writeFileSync } from "node:fs"
-import { join } from "node:path"
 import { expect, it } from "vitest"
 import { type CatalogueEntry, catalogue, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { eventSentence } from "../../../protocol/events/display.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { newEvent } from "../../../worker/alerts/new-event.ts"
+import { expectGenerated, tableOf } from "../../support/pages/generated.ts"
 
 // docs.test.ts checks the commands and links of the page, and with them those of each advice.
 it("docs/reference/alerts.md has the table of incidents", () => {
-  const path = join(import.meta.dirname, "../../../docs/reference/alerts.md")
-  const between = /(<!-- incidents: [^\n]* -->\n)(.*?)(<!-- end of incidents -->)/s
-  const table = [
-    ["Kind", "Severity", "Meaning", "After", "What to do"],
-    ["---", "---", "---", "---", "---"],
-    ...Object.entries(catalogue).flatMap(([kind, entry]) => rowsOf(kind, entry)),
-  ]
-    .map((cells) => `| ${cells.join(" | ")} |\n`)
-    .join("")
-  if (process.env.RECORD === "1")
-    writeFileSync(path, readFileSync(path, "utf8").replace(between, `$1${table}$3`))
-  expect(between.exec(readFileSync(path, "utf8"))?.[2]).toBe(table)
+  const rows = Object.entries(catalogue).flatMap(([kind, entry]) => rowsOf(kind, entry))
+  const table = tableOf(["Kind", "Severity", "Meaning", "After", "What to do"], rows)
+  expectGenerated("docs/reference/alerts.md", "incidents", table)
 })
 
 function rowsOf(kind: string, entry: CatalogueEntry): readonly (readonly string[])[] {

@@ -32,7 +32,7 @@ import { messageOf, tableOf } from "./schema-messages.ts"
 /** 32 receivers and 64 routes with their matchers take only about 20 KB. */
 export const rulesBytesMax = 65_536
 /** Parsing twice as many would exceed the free plan's 10 ms of CPU time per request. */
-const rulesPartsMax = 5_000
+export const rulesPartsMax = 5_000
 export const listMax = 64
 export const receiversMax = 32
 const dayMs = 86_400_000

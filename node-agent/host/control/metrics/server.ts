@@ -2,7 +2,7 @@
 
 import type { Server, ServerResponse } from "node:http"
 import type { ClusterConfig, UdpAddress } from "../../../../protocol/configuration/cluster.ts"
-import { exposition, expositionType } from "../../../../protocol/exposition.ts"
+import { exposition, expositionType, type Metric } from "../../../../protocol/exposition.ts"
 import type { VerdictSummary } from "../../../../protocol/verdict.ts"
 import { createHttpServer } from "../../http/http-server.ts"
 import type { SuccessorRun } from "../history/last-runs.ts"
@@ -10,7 +10,7 @@ import type { StatusReport } from "../messages.ts"
 import { checkMetrics } from "./check-metrics.ts"
 import { corosyncMetrics } from "./corosync-metrics.ts"
 import { Counters } from "./counters.ts"
-import { nodeMetrics } from "./node-metrics.ts"
+import { type MetricSources, nodeMetrics } from "./node-metrics.ts"
 import { pointerMetrics } from "./pointer-metrics.ts"
 import { successorMetric } from "./successor-metric.ts"
 import { verdictMetrics } from "./verdict-metrics.ts"
@@ -87,15 +87,23 @@ export class MetricsServer {
       counters: this.#counters,
       faults: this.#faults,
     }
-    return exposition([
-      ...nodeMetrics(known),
-      ...verdictMetrics(this.#judge(report)),
-      successorMetric(this.successorRuns(status)),
-      ...pointerMetrics(status),
-      ...checkMetrics(status),
-      ...corosyncMetrics(known),
-    ])
+    return exposition(agentMetrics(known, this.#judge(report), this.successorRuns(status)))
   }
+}
+
+export function agentMetrics(
+  known: MetricSources,
+  verdict: VerdictSummary,
+  runs: readonly SuccessorRun[],
+): readonly Metric[] {
+  return [
+    ...nodeMetrics(known),
+    ...verdictMetrics(verdict),
+    successorMetric(runs),
+    ...pointerMetrics(known.status),
+    ...checkMetrics(known.status),
+    ...corosyncMetrics(known),
+  ]
 }
 
 function refuse(response: ServerResponse, status: number, message: string): void {

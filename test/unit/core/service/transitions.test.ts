@@ -1,6 +1,5 @@
 /** The phases of a service on its node. `RECORD=1` writes their table into docs/develop/design.md. */
-import { readFileSync, writeFileSync } from "node:fs"
-import { join } from "node:path"
+
 import { describe, expect, test } from "vitest"
 import { step } from "../../../../node-agent/core/node.ts"
 import type { Phase } from "../../../../node-agent/core/replicated/state.ts"
@@ -13,6 +12,7 @@ import {
 import type { NodeEvent } from "../../../../node-agent/core/step/events.ts"
 import { nodeId, serviceName } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"
+import { code, expectGenerated, tableOf } from "../../../support/pages/generated.ts"
 import { at, nodeInView } from "../node-builder.ts"
 import { activationIn, awaited } from "./activation-builder.ts"
 
@@ -60,21 +60,14 @@ test("[H4] a transition that the table does not have is a broken invariant", () 
   expect(node.activations.get(ledger)?.phase).toBe("stopped")
 })
 
-describe("docs/develop/design.md", () => {
-  const path = join(import.meta.dirname, "../../../../docs/develop/design.md")
-  const between = /(<!-- transitions: [^\n]* -->\n)(.*?)(<!-- end of transitions -->)/s
-
-  test("has the table of transitions", () => {
-    const row = (...cells: readonly string[]) => `| ${cells.join(" | ")} |\n`
-    const table = [
-      row("What happens", ...phases.map((phase) => `\`${phase}\``)),
-      row("---", ...phases.map(() => "---")),
-      ...Object.entries(occasions).map(([occasion, what]) =>
-        row(what, ...phases.map((phase) => nextOf(phase, occasion) ?? "")),
-      ),
-    ].join("")
-    const page = readFileSync(path, "utf8")
-    if (process.env.RECORD === "1") writeFileSync(path, page.replace(between, `$1${table}$3`))
-    expect(between.exec(readFileSync(path, "utf8"))?.[2]).toBe(table)
-  })
+test("docs/develop/design.md has the table of transitions", () => {
+  const rows = Object.entries(occasions).map(([occasion, what]) => [
+    what,
+    ...phases.map((phase) => nextOf(phase, occasion) ?? ""),
+  ])
+  expectGenerated(
+    "docs/develop/design.md",
+    "transitions",
+    tableOf(["What happens", ...phases.map(code)], rows),
+  )
 })
