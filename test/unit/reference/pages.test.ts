@@ -33,7 +33,7 @@ function commandRows({ path, description }: Entry): readonly Row[] {
   return [[code(usage.join(" ")), description.summary, options(false).map(code).join(" ")]]
 }
 
-it("lists the exit statuses that differ from the usual ones", () => {
+it("lists the exit statuses that commands define", () => {
   const rows = groups
     .flatMap(({ commands }) => commands)
     .flatMap(([, command]) => [...Map.groupBy(entriesOf(command), (each) => each.description.exitStatus)])
