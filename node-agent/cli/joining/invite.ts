@@ -10,6 +10,7 @@ import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { oneLine } from "../../../protocol/printable.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
+import { protocolVersions } from "../../../protocol/version.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { type CodeKeys, readCode } from "../../host/joining/code.ts"
@@ -203,6 +204,7 @@ export async function admitOne(invite: Invite): Promise<number> {
     const host: Host = {
       welcome: () => ({
         program: packageJson.version,
+        versions: { ...protocolVersions, min: config.newestKey?.since ?? protocolVersions.min },
         keys: Object.fromEntries(config.nodes.map(({ name, publicKey }) => [name, publicKey])),
         nodes: config.nodes.map(({ name }) => name).filter((name) => name !== replaced),
         sites: config.sites.map(({ name }) => name),

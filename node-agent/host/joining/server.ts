@@ -11,7 +11,7 @@ import * as v from "valibot"
 import { isGroup, isWildcard, parseUdpAddress } from "../../../protocol/configuration/address.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { reasonOf } from "../../../protocol/result.ts"
-import { protocolVersions, type VersionRange } from "../../../protocol/version.ts"
+import type { VersionRange } from "../../../protocol/version.ts"
 import { createHttpServer, type HttpService, type ReceivedRequest } from "../http/http-server.ts"
 import { wallNow } from "../kernel/clock.ts"
 import type { VirtualIp } from "../kernel/machine-addresses.ts"
@@ -33,6 +33,7 @@ export interface Welcome {
   /** Public keys by node name, so that a node can repeat its join. Nodes before 0.3.0 send none. */
   readonly keys?: Readonly<Record<string, string>>
   readonly program: string
+  /** Only those that can read the configuration, so that an older machine stops before it is added. */
   readonly versions: VersionRange
   readonly now: number
   /** Node names that are already in use. */
@@ -94,7 +95,7 @@ export interface Admission {
 }
 
 export interface Host {
-  readonly welcome: () => Omit<Welcome, "now" | "versions">
+  readonly welcome: () => Omit<Welcome, "now">
   /** Number of probe datagrams that have arrived at the ring port. */
   readonly arrived: () => Promise<number>
   /** Tests the path with this index. An error means that it cannot be tested. */
@@ -166,7 +167,7 @@ export class JoinServer {
     this.#refuseOthers(remoteAddress)
     switch (`${method} ${path}`) {
       case "GET /welcome":
-        return { ...this.#host.welcome(), now: wallNow(), versions: protocolVersions, hasPlans: true }
+        return { ...this.#host.welcome(), now: wallNow(), hasPlans: true }
       case "GET /arrived":
         return { arrived: await this.#host.arrived() }
       case "GET /witness":

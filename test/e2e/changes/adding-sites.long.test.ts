@@ -108,7 +108,14 @@ it("a node of another site invites the second node, whose link is tested by its 
   expect(await cluster.activation("a1", "web")).toBe(activation)
 })
 
+it("a release that cannot read the file does not join", async () => {
+  const token = await cluster.invite("a1", "quorumbeat invite")
+  await refused("a2", `${process.execPath} ${olderAgent} join ${token}`, "install the same")
+  await must("a1", "kill -9 $(cat invite.pid)")
+})
+
 it("a third site joins beside an agent of 0.2.0, and no service stops for a file that it cannot read", async () => {
+  await apply("sed -i '/^salt = /d' new.toml")
   await must("a2", `quorumbeat join ${await cluster.invite("a1", "quorumbeat invite")}`)
   await must("a2", `${process.execPath} ${olderAgent} agent >older.log 2>&1 & echo $! >agent.pid`)
   await cluster.healthy("a1", "b1")

@@ -9,6 +9,7 @@ import { afterAll, describe, expect, it, onTestFinished } from "vitest"
 import { apiSocketPath } from "../../../node-agent/host/control/api/local-api.ts"
 import { JoinServer, sealed, tokenIdentity } from "../../../node-agent/host/joining/server.ts"
 import { err } from "../../../protocol/result.ts"
+import { protocolVersions } from "../../../protocol/version.ts"
 import { apiRoutes } from "../../../worker/http/api.ts"
 import { Child } from "../../support/cluster/child.ts"
 import { serviceName as service } from "../../support/cluster/cluster-toml.ts"
@@ -144,6 +145,7 @@ describe("damaged requests do no harm to", { timeout: 300_000 }, () => {
   it("the join server", async () => {
     const welcome = () => ({
       ...{ program: "0", nodes: [], sites: [], node: "a1", site: "a" },
+      versions: protocolVersions,
       ring: { host: "127.0.0.1", port: doorPort },
     })
     const joinServer = new JoinServer(
