@@ -161,7 +161,8 @@ async function askFollowing(
   url: string,
   { method, headers = {}, body, redirect, timeout = defaultTimeout }: CommandRequest,
 ): Promise<Result<HttpAnswer, PostFault>> {
-  const question = { method, url, headers, body: body ?? "", bytesMax }
+  // With a string as the body, Node would encode the bytes of `bearer` as UTF-8 again.
+  const question = { method, url, headers, body: Buffer.from(body ?? ""), bytesMax }
   const deadline = after(monotonicNow(), millis(timeout))
   const answer = await client.ask(question, deadline)
   if (answer.kind === "error" || redirect !== "follow") return answer
