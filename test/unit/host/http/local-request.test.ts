@@ -1,8 +1,8 @@
 /** The commands' requests to the local API, against Node's HTTP server and against servers that fail. */
 import { once } from "node:events"
 import { createServer, type Server } from "node:net"
-import { expect, it, onTestFinished } from "vitest"
-import { fetchConfiguration } from "../../../../node-agent/cli/agent-client.ts"
+import { expect, it, onTestFinished, vi } from "vitest"
+import { fetchConfiguration, fetchFreshStatus } from "../../../../node-agent/cli/agent-client.ts"
 import { apiSocketPath } from "../../../../node-agent/host/control/api/local-api.ts"
 import { createHttpServer } from "../../../../node-agent/host/http/http-server.ts"
 import { localRequest } from "../../../../node-agent/host/http/local-request.ts"
@@ -37,6 +37,18 @@ it("carries a long body with any characters in both directions", async () => {
 it("gives up on a silent server", async () => {
   const path = apiSocketPath(await serving(createServer((socket) => socket.resume())))
   await expect(localRequest(path, { ...request, timeout: 50 })).rejects.toThrow("timeout")
+})
+
+it("asks again for a fresh status after one slow answer", async () => {
+  const clock = vi.spyOn(performance, "now").mockReturnValue(0)
+  onTestFinished(() => clock.mockRestore())
+  const server = createServer((socket) =>
+    socket.once("data", () => {
+      clock.mockReturnValue(6_000)
+      socket.end('HTTP/1.1 200 OK\r\n\r\n{"age_ms":100,"status":{"services":[]}}')
+    }),
+  )
+  expect(await fetchFreshStatus(await serving(server))).toMatchObject({ asked: 6_000 })
 })
 
 it.each([
