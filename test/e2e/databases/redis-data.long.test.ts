@@ -45,7 +45,7 @@ async function withoutPower(change: () => void): Promise<void> {
 it("[RD4] a switchover leaves no copy behind", async () => {
   expect(await shown("both in sync", isInSync)).toBe("a1")
   await write("first")
-  await service("move", "a2")
+  await service("move", "a2", "--once")
   await shown("a2 is the primary", (now) => isInSync(now) && now.owner === "a2")
   await until("no copy", () => copies("a1") === "")
 })
