@@ -3,10 +3,10 @@
  * states are explored once for each budget that no other covers.
  */
 
-import { epochLeap } from "../../node-agent/core/quorum/force/rules.ts"
 import { headerBytes, sealTagBytes } from "../../protocol/frames/datagram.ts"
 import { decodeFrame } from "../../protocol/frames/frames.ts"
 import { keyOf } from "./canonical.ts"
+import { activationsToExceed, overlapLeft, stoppedByForce } from "./forced.ts"
 import { fallenEpochs, violationsAfter, votesBeyondEntry } from "./invariants.ts"
 import {
   type Deviation,
@@ -64,10 +64,11 @@ interface Path {
 }
 
 export function explore(start: Model, bounds: Bounds): Exploration {
-  return new Explorer(bounds).run(start)
+  return new Explorer(start, bounds).run()
 }
 
 class Explorer {
+  readonly #start: Model
   readonly #bounds: Bounds
   /** By state: budgets with which it was reached, none covered by another. */
   readonly #seen = new Map<string, readonly Budget[]>()
@@ -79,12 +80,13 @@ class Explorer {
   #takeovers = 0
   #violation: Exploration["violation"]
 
-  constructor(bounds: Bounds) {
+  constructor(start: Model, bounds: Bounds) {
+    this.#start = start
     this.#bounds = bounds
   }
 
-  run(start: Model): Exploration {
-    this.#next = [{ model: start, left: this.#bounds.budget, path: undefined }]
+  run(): Exploration {
+    this.#next = [{ model: this.#start, left: this.#bounds.budget, path: undefined }]
     let depth = 0
     for (; depth < this.#bounds.depth && this.#next.length > 0; depth++) {
       this.#depth = depth
@@ -128,7 +130,9 @@ class Explorer {
     }
     const violations: string[] = []
     const stepped = (machine: Machine, machines: readonly Machine[], now: number) => {
-      if (violations.length === 0) violations.push(...violationsAfter(machine, machines, now))
+      if (violations.length > 0) return
+      for (const what of violationsAfter(machine, machines, now))
+        if (overlapLeft(this.#start, now) === 0 || !/^(I1|I2|S33) /.test(what)) violations.push(what)
     }
     const quantum = new Quantum(found.model, stepped)
     if (disturbance !== undefined) quantum.disturb(disturbance)
@@ -139,13 +143,11 @@ class Explorer {
     }
     this.#transitions += 1
     const { model, points } = quantum
-    // The others cannot know the epochs of a force whose anchor is lost (SPEC FQ11).
-    const hasLapsed = model.machines.some(
-      ({ node, disk }) =>
-        node?.forced === undefined && disk.voiceEpoch >= epochLeap && disk.pastForce === undefined,
+    violations.push(
+      ...fallenEpochs(activationsToExceed(this.#start, found.model, model), model.activations),
+      ...stoppedByForce(this.#start, model),
+      ...votesBeyondEntry(model),
     )
-    if (!hasLapsed) violations.push(...fallenEpochs(found.model.activations, model.activations))
-    violations.push(...votesBeyondEntry(model))
     const path = () => pathOf(found, model, disturbance, deviations, points)
     const [first] = violations
     if (first !== undefined) {
@@ -162,8 +164,10 @@ class Explorer {
   }
 
   #meet(before: Found, model: Model, left: Budget, path: () => Path | undefined, isEventful: boolean): void {
+    // An overlap that does not end must not be taken for a known state.
+    const key = () => `${keyOf(model)}.${overlapLeft(this.#start, model.now)}`
     // Without further branches, a state that is known already is noticed early enough after the next event.
-    if ((isEventful || left.packets + left.disturbances > 0) && !this.#isNew(keyOf(model), left)) return
+    if ((isEventful || left.packets + left.disturbances > 0) && !this.#isNew(key(), left)) return
     this.#states += 1
     for (const [service, { node }] of model.activations)
       if (before.model.activations.get(service)?.node !== node) this.#takeovers += 1
