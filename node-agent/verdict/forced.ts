@@ -4,23 +4,14 @@ import { type Advice, command, remedy } from "../../protocol/remedy.ts"
 import type { NodeStatus } from "../core/status.ts"
 import type { Problem } from "./verdict.ts"
 
-export function forceWarning(
-  { node, services, witness }: NodeStatus,
-  off: readonly string[],
-): readonly string[] {
+export function forceWarning({ node, services }: NodeStatus, off: readonly string[]): readonly string[] {
   const names = off.join(", ")
-  const older = off.filter((name) => witness.unsealed_for?.includes(name))
   return [
     `You assert that these nodes are powered off: ${names}. They will not be fenced.`,
     `If one of them is running, services run twice until it reaches ${node.name}. It then continues, and what was written here is given up.`,
     `If they start while they cannot reach ${node.name}, services may also run twice, until they reach it and yield.`,
     `To prevent that, repair the network to ${node.name} before you power them on, or keep their agents stopped until it works.`,
     `${node.name} may have missed orders and configuration changes. A service that was stopped while it was away starts again.`,
-    ...(older.length > 0
-      ? [
-          `Agents before 0.4.0 do not wait for a forced node. Upgrade these before they start: ${older.join(", ")}.`,
-        ]
-      : []),
     ...services
       .filter(({ replicas }) => replicas !== undefined)
       .map(

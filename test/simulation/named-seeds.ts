@@ -227,6 +227,11 @@ export const namedSeeds: readonly NamedSeed[] = [
   },
 ]
 
+/** Seeds of `--emergencies`. `npm test` replays all of them. */
+export const namedEmergencies: readonly Pick<NamedSeed, "seed" | "why">[] = [
+  { seed: 4910088, why: "[FQ8] the loser of a refuted force took the primary for rolled back, and waited" },
+]
+
 export function replayNamed({
   seed,
   minutes = 1,

@@ -340,6 +340,7 @@ function outcomeOf(
     quiet: millis(quietTime(watch, summary.site, now, Math.floor(configuration.dead_man_ms / 3))),
     quotaPercent: quotaPercent(record.meter),
     configuration: configurationInReply(configuration, summary),
+    relays_force: true,
     ...(record.forced && { forced: record.forced }),
     ...(record.marks && { marks: record.marks.envelopes }),
     ...(record.orders && { orders: record.orders.envelopes }),

@@ -10,6 +10,7 @@ import { beginAct, isDriving } from "../quorum/view.ts"
 import { noteForcedBy, postSoon } from "../quorum/witness-state.ts"
 import { enterGather } from "../ring/membership.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
+import { persist } from "../step/step.ts"
 import { isPresentElsewhere } from "../ticket/in-sync-sites.ts"
 import { releaseTicket } from "../ticket/ticket-lease.ts"
 import { holdsTicket, ticketOfSitesUntil } from "../ticket/votes.ts"
@@ -23,6 +24,12 @@ export function forceToPost(node: ServiceState, now: Instant): Pick<Summary, "fo
     return pastForce?.outcome === "refuted" ? { refutes: pastForce.id } : {}
   const { id, anchor } = forced.force
   return { forced: { id, anchor, age_ms: millis(Math.floor(elapsed(forced.since, now))) } }
+}
+
+/** It is stored, because the witness cannot be asked in an emergency. */
+export function noteWitnessRelease(step: ServiceStep, reply: Reply): void {
+  const isWitnessOlder = reply.relays_force ? undefined : true
+  if (isWitnessOlder !== step.node.durable.state.isWitnessOlder) persist(step, { isWitnessOlder })
 }
 
 export function onReportedForce(step: ServiceStep, { forced: reported }: Reply): void {

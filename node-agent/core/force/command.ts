@@ -3,9 +3,10 @@
 import { elapsed, epoch, type Instant, type NodeId } from "../../../protocol/units.ts"
 import { forcesQuorum } from "../../../protocol/version.ts"
 import { heardAt } from "../link/links.ts"
+import { versionWith } from "../link/session.ts"
 import { epochLeap, isForced } from "../quorum/force/rules.ts"
+import { olderAgents } from "../quorum/sealing.ts"
 import { coordinatorUplink } from "../quorum/witness-state.ts"
-import { ringVersion } from "../ring/token.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
 import { type CommandResult, type Refusal, refused } from "../step/effects.ts"
 import type { OperatorCommand } from "../step/events.ts"
@@ -80,10 +81,21 @@ export function refusalOf(node: ServiceState, off: readonly NodeId[], now: Insta
       `not silent for long enough: ${namesOf(node, recent)}. Try again in ${seconds} s`,
     )
   }
-  if (ringVersion(node) < forcesQuorum) return refused("older-agent", "upgrade all members' agents first")
+  const older = [...node.peers.keys()].filter((id) => mayBeOlder(node, id)).map((id) => nameOf(node, id))
+  if (node.config.witness !== undefined && durable.state.isWitnessOlder) older.push("the witness")
+  if (older.length > 0)
+    return refused(
+      "older-agent",
+      `not known to run 0.4.0 or later: ${older.join(", ")}. Older releases ignore a forced quorum, so bring back a node or the witness instead`,
+    )
   return durable.problem === undefined
     ? undefined
     : refused("unable", `this node cannot write its state: ${durable.problem}`)
+}
+
+function mayBeOlder(node: ServiceState, id: NodeId): boolean {
+  const version = versionWith(node.sessions, id)
+  return version === undefined ? olderAgents(node).includes(id) : version < forcesQuorum
 }
 
 function whyNeedless(node: ServiceState): string | undefined {

@@ -5,8 +5,7 @@
 
 import { after, elapsed, epoch, type Instant, instant, millis, type NodeId } from "../../../protocol/units.ts"
 import { forcesQuorum } from "../../../protocol/version.ts"
-import { sendBytes } from "../link/send.ts"
-import { sealTo, versionWith } from "../link/session.ts"
+import { versionWith } from "../link/session.ts"
 import type { SiteMessage } from "../link/site-messages.ts"
 import { isForced, yieldsTicket } from "../quorum/force/rules.ts"
 import { hasQuorum } from "../quorum/rights.ts"
@@ -15,13 +14,12 @@ import { giveUp, isFollowed } from "../service/activations.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
 import { hold, noteActing, updateHeld } from "../step/force/held.ts"
 import type { Force, PastForce } from "../step/force/state.ts"
-import { asciiJson } from "../step/json.ts"
-import { report } from "../step/notices.ts"
 import { nameOf, persist } from "../step/step.ts"
 import { holderHeard } from "../ticket/reports/status.ts"
 import { boundTo, updateTicket } from "../ticket/site-vote.ts"
 import { holdsTicket, isForeignTicket } from "../ticket/votes.ts"
 import { completeIfDue, dropForce, sharedTickets } from "./end.ts"
+import { announceOverlap, raiseOverlap, repeatForceNews, tell } from "./overlap.ts"
 
 type Notice = SiteMessage & { readonly kind: "force" }
 
@@ -36,6 +34,7 @@ type Assertion = Omit<Force, "epoch" | "at">
 export function tickForce(step: ServiceStep): void {
   const { node, now } = step
   const { forced } = node
+  repeatForceNews(step)
   if (forced === undefined) return isActing(node, now) ? noteActing(step) : undefined
   if (forced.undoneBy !== undefined)
     return forced.undoneBy <= node.durable.written ? restart(step) : undefined
@@ -71,14 +70,6 @@ export function sendNotice(step: ServiceStep, to: NodeId): void {
   })
 }
 
-/** Unlike `send`, this also reaches the nodes that have not yielded. */
-function tell(step: ServiceStep, to: NodeId, message: SiteMessage): void {
-  const { sessions } = step.node
-  if ((versionWith(sessions, to) ?? 0) < forcesQuorum) return
-  const bytes = sealTo(sessions, to, { kind: "site", text: asciiJson(message) })
-  if (bytes !== undefined) sendBytes(step, to, bytes)
-}
-
 export function onNotice(step: ServiceStep, from: NodeId, { force, age }: Notice): void {
   const { node, now } = step
   if (node.forced?.undoneBy !== undefined) return
@@ -112,7 +103,7 @@ export function outcomeOf(
   const refuted = { id, outcome: "refuted" } as const
   persist(step, { pastForce: refuted })
   const detail = `${self.name} was never off and continues; ${nameOf(node, anchor)} stops its services`
-  report(step, "forced-overlap", site, detail)
+  raiseOverlap(step, { id, site, detail })
   return refuted
 }
 
@@ -123,11 +114,11 @@ function mayYield(node: ServiceState, { site }: Force, since: Instant): boolean 
   return sharedTickets(node).every((state) => (holderHeard(node, state) ?? site) === site)
 }
 
-export function reportOverlap(step: ServiceStep, { site, anchor, off }: Assertion, since: Instant): void {
+export function reportOverlap(step: ServiceStep, { id, site, anchor, off }: Assertion, since: Instant): void {
   const { node } = step
   if (!off.includes(node.self.id) || (node.actedAt ?? since) <= since || !step.above.isOwner(node)) return
   const detail = `${node.self.name} started services before it heard of ${nameOf(node, anchor)}, and now yields`
-  report(step, "forced-overlap", site, detail)
+  announceOverlap(step, { id, site, detail })
 }
 
 /** At the forced site, the next membership is forced if it has the anchor, and otherwise has no quorum. */

@@ -6,8 +6,11 @@ import type { DurableState } from "../step/durable.ts"
 import { isForcedSet } from "../step/force/state.ts"
 import { report } from "../step/notices.ts"
 import type { InSyncSet } from "../step/replica.ts"
-import type { Step } from "../step/step.ts"
+import { persist, type Step } from "../step/step.ts"
 import { risen } from "../ticket/stored.ts"
+import { announceOverlap } from "./overlap.ts"
+
+const undoneMax = 64
 
 /** Returns `state` itself if it has no force. The forced epochs then bind nothing, but are not used again. */
 export function withoutForce(state: DurableState): DurableState {
@@ -29,7 +32,9 @@ export function withoutForce(state: DurableState): DurableState {
   const inSync = state.inSync?.flatMap((set) =>
     forced.includes(set) ? (before.inSync?.find(({ service }) => service === set.service) ?? []) : set,
   )
-  return { ...rest, tickets, pledges, inSync }
+  const undone = forced.map(({ service, history }) => ({ service, history }))
+  const undoneHistories = [...(state.undoneHistories ?? []), ...undone].slice(-undoneMax)
+  return { ...rest, tickets, pledges, inSync, undoneHistories }
 }
 
 function forcedSets({ beforeForce: before, incarnation, inSync = [] }: DurableState): readonly InSyncSet[] {
@@ -45,6 +50,12 @@ export function afterUndo(step: Step, found: DurableState): void {
     learnMark(step, { ...floor, service, history, nodes, time: wall }, self.id)
   const { force } = found.beforeForce ?? {}
   if (force?.anchor !== self.id) return
-  const detail = found.pastForce?.id === force.id ? "other nodes were running" : `${self.name} has restarted`
-  report(step, "quorum-force-ended", self.site, detail)
+  const { id, site, at, off } = force
+  const isRefuted = found.pastForce?.id === id
+  const detail = isRefuted ? "other nodes were running" : `${self.name} has restarted`
+  report(step, "quorum-force-ended", site, detail)
+  if (isRefuted)
+    return announceOverlap(step, { id, site, detail: `${detail}, so ${self.name} stopped its services` })
+  const news = { id, site, from: at, until: wall, hasPromoted: forcedSets(found).length > 0 }
+  persist(step, { forceNews: { news, to: off } })
 }

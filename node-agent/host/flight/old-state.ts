@@ -118,7 +118,10 @@ const conversions: readonly Conversion[] = [
   },
   { path: "witness", convert: added({ marks: undefined, need: undefined, roundTrips: undefined }) },
   { path: "view", convert: added({ isForced: false }) },
-  { path: "", convert: added({ runningSince: 0, actedAt: undefined, forced: undefined }) },
+  {
+    path: "",
+    convert: added({ runningSince: 0, actedAt: undefined, forceNewsAt: undefined, forced: undefined }),
+  },
   { path: "witness", convert: added({ answersSince: 0, forcedBy: undefined }) },
   { path: "tickets.*", convert: added({ droppedAt: undefined, rest: undefined, nextRest: 0 }) },
   { path: "witness", convert: renamed({ stranger: "unknownWitness", strangerSince: "unknownSince" }) },

@@ -19,19 +19,22 @@ export const undetectedWords = {
   "no-marks": "a rollback is not recognised (no high-water mark)",
 }
 
-/** For a service that is down. Undefined unless data is refused, and no present node has all writes. */
+/** For a service that is down. Undefined unless the in-sync copies are refused, or were removed. */
 export function adviceForFlaws(
   name: string,
   { replicas = [], last_primary }: ReplicationStatus,
 ): Remedy | undefined {
   const good = replicas.filter(({ in_sync, flaw }) => in_sync && flaw === undefined)
-  const isRefused = last_primary !== undefined && replicas.some(({ flaw }) => flaw !== undefined)
-  if (!isRefused || good.some(({ role }) => role !== "away")) return undefined
+  const isRefused = replicas.some(({ flaw }) => flaw !== undefined)
+  if (last_primary === undefined || good.some(({ role }) => !isRefused || role !== "away")) return undefined
   const away = (good.length > 0 ? good : replicas)
     .filter(({ role }) => role === "away")
     .map(({ node }) => node)
-  const first =
-    away.length > 0 ? `Bring back ${away.join(" or ")}.` : "Check that the right disks are mounted."
+  const first = !isRefused
+    ? "No remaining node is known to have all writes."
+    : away.length > 0
+      ? `Bring back ${away.join(" or ")}.`
+      : "Check that the right disks are mounted."
   const [only, ...more] = replicas.filter(({ role, flaw }) => role !== "away" && flaw !== "no-data")
   const accept = command(
     `quorumbeat service accept-loss ${name} ${(more.length === 0 && only?.node) || "NODE"}`,

@@ -5,8 +5,9 @@ import { statusOf } from "../../../node-agent/core/status.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
 import { configOf } from "../../support/layouts.ts"
+import { namedEmergencies } from "../named-seeds.ts"
 import { World } from "../world/world.ts"
-import { EmergencyRun, playEmergency, type Shape, shapes } from "./emergency.ts"
+import { drawEmergency, EmergencyRun, playEmergency, type Shape, shapes } from "./emergency.ts"
 import { forceMutations } from "./mutations.ts"
 
 function force(world: World, id: number, ...off: readonly number[]): string | undefined {
@@ -232,4 +233,8 @@ test("[FQ7] a notice that was sent with the command and arrives late is refuted 
   expect(force(world, 2, 1)).toMatch(/^quorum is forced/)
   world.run(5_000)
   expect(world.epochOf(1, "ledger")).toBe(epoch)
+})
+
+test.each(namedEmergencies)("seed $seed: $why", ({ seed }) => {
+  expect(playEmergency(drawEmergency(seed))).toBeUndefined()
 })

@@ -72,8 +72,14 @@ export const forceMutations: readonly Mutation[] = [
   without(
     "force-not-undone",
     "[FQ8] a start undoes the force",
-    ["force/undo.ts", "return { ...rest, tickets, pledges, inSync }", "return rest"],
+    ["force/undo.ts", "return { ...rest, tickets, pledges, inSync, undoneHistories }", "return rest"],
     { shape: "pair", reach: "all", isFalse: true, database },
+  ),
+  without(
+    "force-loser-held",
+    "[FQ8] the writes of an undone force are set aside",
+    ["service/replicas/marks.ts", "isUndone ? undefined : own", "own"],
+    { shape: "pair", reach: "nodes", isFalse: true, isBehind: true, database },
   ),
   without(
     "force-ends-early",

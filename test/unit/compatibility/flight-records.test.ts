@@ -127,6 +127,8 @@ describe("a flight record of version 0.1.0", () => {
       "post-summary.summary.state.hears",
       // It also says which of them reach the witness (A2).
       "post-summary.summary.state.answered",
+      // It stores that the witness is too old for a forced quorum.
+      "witness-replied gives persist, persist, log, persist instead of persist, log, persist",
       // A lease file that is not renewed soon is written again, because rates of clocks change (Q6).
       "deadline-reached gives send, write-lease instead of send, send",
       // Posts back off after 40 failures (W17.6).

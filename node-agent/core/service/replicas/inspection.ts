@@ -93,7 +93,8 @@ export function verdictOn(
   // An accepted loss has emptied the list of forks.
   const fork = forkOf(set, position.epoch)
   const isCutOff = (each: Position) => fork !== undefined && comparePositions(each, fork) > 0
-  const mark = marks.find((each) => isCutOff(each) && isCutOff(position))
+  // The primary has its own marks, even if this data is of a higher epoch.
+  const mark = marks.find((each) => each.epoch !== epoch && isCutOff(each) && isCutOff(position))
   if (mark !== undefined) return { kind: "held", mark }
   const isComplete = fork?.epoch === position.epoch && marks.some((each) => each.epoch === fork.epoch)
   return { kind: "replaceable", keep: isComplete ? "diverged-writes" : "all" }

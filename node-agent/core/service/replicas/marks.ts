@@ -30,9 +30,15 @@ export function highestMark(node: ServiceState, service: ServiceConfig): KnownMa
 /**
  * The last mark that this node's own replica had reached. It survives restarts, and the marks of a primary
  * that does not wait for this node. If its `history` is not the set's, an operator has given it up since.
+ * The mark of an undone force is left out, because no primary of the others can have it (SPEC FQ8.3).
  */
-export function ownMark(node: ServiceState, { name }: ServiceConfig): HighWaterMark | undefined {
-  return node.highWater.get(name)?.own
+export function ownMark(node: ServiceState, service: ServiceConfig): HighWaterMark | undefined {
+  const own = node.highWater.get(service.name)?.own
+  const isUndone =
+    node.durable.state.undoneHistories?.some(
+      (each) => each.service === service.name && each.history === own?.history,
+    ) && own?.history !== newestSet(node, service)?.history
+  return isUndone ? undefined : own
 }
 
 /** The voters whose marks this node has not heard since it started. Only the coordinator asks the witness. */

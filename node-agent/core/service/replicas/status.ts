@@ -233,6 +233,10 @@ function roleOf(
   const reported = node.sites.get(siteOf(node, primary?.node) ?? node.self.site)?.replicas.get(service.name)
   if (primary === undefined || reported?.isPrimaryGone === true) return "waiting"
   if (id === primary.node) return primary.isOpen ? "primary" : "opening"
+  // A replica stops receiving to give its position, whatever a silent site reported last.
+  const { view } = node
+  if (view && !isHeard(node, primary.node) && positionOf(node, { service, record, view }, id))
+    return "waiting"
   return follows(primary, id) ? "following" : "waiting"
 }
 

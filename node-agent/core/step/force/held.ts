@@ -28,6 +28,10 @@ export function noteActing({ node, now }: Step): void {
   node.actedAt = now
 }
 
+export function noteNewsSent({ node, now }: Step): void {
+  node.forceNewsAt = now
+}
+
 /** Another member has been running for this long, so the site has too. */
 export function noteUptime({ node, now }: Step, uptime: Millis): void {
   node.runningSince = instant(Math.min(node.runningSince, now - uptime))

@@ -36,6 +36,20 @@ export interface PastForce {
   readonly outcome: ForceOutcome
 }
 
+/** Both sides of a force have acted. `site` is the forced one. */
+export interface Overlap extends Pick<Force, "id" | "site"> {
+  readonly detail: string
+}
+
+/** The anchor has restarted, so only the named nodes can tell whether there was an overlap. */
+interface Lapse extends Pick<Force, "id" | "site"> {
+  readonly from: WallTime
+  readonly until: WallTime
+  readonly hasPromoted: boolean
+}
+
+export type ForceNews = Overlap | Lapse
+
 /** Whether the set follows from a loss that was accepted under the force. `before`: the earlier sets. */
 export function isForcedSet(set: InSyncSet, { epoch }: Force, before: readonly InSyncSet[] = []): boolean {
   const found = before.find(({ service }) => service === set.service)

@@ -1,0 +1,79 @@
+/** What operators are told during and after a force, and a force beside older releases. */
+
+import { expect, test } from "vitest"
+import { statusOf } from "../../../node-agent/core/status.ts"
+import { adviceForFlaws } from "../../../node-agent/verdict/services/copies.ts"
+import type { World } from "../world/world.ts"
+import { EmergencyRun } from "./emergency.ts"
+
+const database = "loss-accepted"
+const status = (world: World, id: number) => statusOf(world.core(id), world.core(id).steppedAt)
+const overlaps = (world: World) =>
+  [1, 2].map((id) => world.core(id).recent.filter(({ kind }) => kind === "forced-overlap").length)
+
+test.each([
+  { shape: "two sites", reach: "all", isFalse: true, isBehind: true, database, expected: 1 },
+  { shape: "two sites", reach: "all", isFalse: true, reboot: "only", database, expected: 1 },
+  { shape: "pair", reach: "all", isFalse: true, reboot: "only", expected: 1 },
+  { shape: "two sites", reach: "nobody", expected: 1 },
+  { shape: "pair", reach: "nobody", expected: 1 },
+  { shape: "pair", reach: "all", reboot: "only", database, expected: 0 },
+  { shape: "two sites", reach: "witness", reboot: "only", expected: 0 },
+] as const)("[FQ13] both sides warn of an overlap, and only of one that happened: %j", (emergency) => {
+  const run = new EmergencyRun(emergency)
+  const { world } = run
+  run.fail()
+  run.force()
+  if ("reboot" in emergency) run.reboot()
+  run.bringBack()
+  world.run(20_000)
+  expect(overlaps(world)).toEqual([emergency.expected, emergency.expected])
+  expect([1, 2].flatMap((id) => world.core(id).durable.state.forceNews ?? [])).toEqual([])
+  expect(world.log.filter(({ event }) => event === "writes-missing")).toEqual([])
+})
+
+test("[FQ10] the survivors' positions are shown before a loss is accepted", () => {
+  const run = new EmergencyRun({ shape: "two sites of two", reach: "all", database: "waits" })
+  run.fail()
+  run.force()
+  const survivor = { role: "waiting", position: expect.stringContaining("in epoch") }
+  expect(status(run.world, 4).services[0]?.replicas?.slice(2)).toMatchObject([survivor, survivor])
+})
+
+test("[RS17] accept-loss is advised when all in-sync nodes were removed", () => {
+  const replicas = [{ node: "b1", role: "waiting", in_sync: false }] as const
+  expect(JSON.stringify(adviceForFlaws("db", { replicas, last_primary: "a1" }))).toContain(
+    "accept-loss db b1",
+  )
+  expect(adviceForFlaws("db", { replicas })).toBeUndefined()
+})
+
+test.each(["pair", "two sites"] as const)("[FQ1] %s: refused if the absent agent is of 0.3.0", (shape) => {
+  const run = new EmergencyRun({ shape, reach: "all" })
+  const { world } = run
+  world.powerOff(1)
+  world.host(1).versions = { min: 2, max: 4 }
+  world.start(1)
+  world.run(20_000)
+  run.fail()
+  expect(() => run.force()).toThrow("not known to run 0.4.0 or later: n1")
+  run.reboot()
+  expect(() => run.force()).toThrow("not known to run 0.4.0 or later: n1")
+})
+
+test.each(["pair", "two sites"] as const)("[FQ1] %s: refused until the witness is upgraded", (shape) => {
+  const run = new EmergencyRun({ shape, reach: "all" })
+  const { world } = run
+  world.witness.relaysForce = false
+  world.powerOff(1, 2)
+  world.start()
+  world.run(40_000)
+  run.fail()
+  run.reboot()
+  expect(() => run.force()).toThrow("not known to run 0.4.0 or later: the witness")
+  world.witness.relaysForce = true
+  run.bringBack()
+  world.run(40_000)
+  run.fail()
+  run.force()
+})
