@@ -28,7 +28,7 @@ const blocks = pages().flatMap(blocksOf)
 /** The file that the commands of the README make. */
 function readmeCluster(): string {
   const node = (name: string, number: number) => ({
-    ...{ name, site: "berlin", links: [`10.0.0.${number}`], wan: undefined, publicKey: key(number) },
+    ...{ name, site: "north", links: [`10.0.0.${number}`], wan: undefined, publicKey: key(number) },
   })
   const witness = { url: "https://quorumbeat-witness.example.workers.dev", publicKey: key(9) }
   const one = newClusterText({ name: "office", node: node("a1", 1), witness, address: undefined })
@@ -38,7 +38,7 @@ function readmeCluster(): string {
 
 /** The file after the first steps of docs/tutorial/two-sites.md. */
 function twoSites(): string {
-  const pair = readmeCluster().replaceAll("berlin", "north")
+  const pair = readmeCluster()
   const active = accepted(readConfigText(pair, digest))
   const wans = new Map([...wantedWans(active, [])].map(([name, wan]) => [name, { wan }]))
   const b1 = { name: "b1", site: "south", links: ["10.2.0.1"], wan: "10.2.0.1", publicKey: key(3) }
@@ -108,6 +108,14 @@ describe("links on the pages", () => {
   it("the index lists every page of the manual", () => {
     const inFolders = pages().flatMap((page) => /^docs\/(.+\/.+)/.exec(page)?.[1] ?? [])
     expect(inFolders.filter((page) => !readPage("docs/README.md").includes(`](${page})`))).toEqual([])
+  })
+
+  it("the index's way to a production-ready pair has at most 400 lines", () => {
+    const witness = readPage("docs/how-to/set-up/witness.md").split("\n## ")
+    const own = witness.filter((section) => section.startsWith("On your own machine"))
+    expect(own).toHaveLength(1)
+    const way = [readPage("README.md"), readPage("docs/tutorial/first-cluster.md"), ...own]
+    expect(way.join("").split("\n").length).toBeLessThanOrEqual(400)
   })
 
   it("the links of released programs and alerts still lead somewhere", () => {

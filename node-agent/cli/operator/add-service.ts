@@ -299,7 +299,7 @@ function refuseDatabases(name: string, units: readonly string[]): void {
   if (unit === undefined) return
   throw failure(
     `${name} was not added, because ${unit} is a database, and nothing would replicate it: after a failover, clients would see other data.\n` +
-      `For PostgreSQL, use quorumbeat service add ${name} --ip ADDRESS --postgresql DIR. For other databases, see docs/how-to/set-up/add-service.md.\n` +
+      `For PostgreSQL, use quorumbeat service add ${name} --ip ADDRESS --postgresql DIR. For other databases, see docs/how-to/set-up/redis-drbd.md.\n` +
       "If it replicates by itself, or its data does not matter, add --force.",
   )
 }

@@ -3,7 +3,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { Containers, nginx, postgresql } from "../../support/containers/containers.ts"
-import { blocksOf } from "../../support/pages/pages.ts"
 import { ReadmeWalk, stepsOf } from "../../support/pages/readme-walk.ts"
 
 const workplace = await createWorkplace("service-add")
@@ -214,7 +213,7 @@ it("a node that is down is named, and repeating the command later disables its u
 })
 
 describe("PostgreSQL on two fresh installations", () => {
-  const command = blocksOf("docs/tutorial/postgresql.md")[0]?.text.trim() ?? ""
+  const command = `${add} accounts --ip 10.0.0.62/24 --postgresql /var/lib/postgresql/15/main`
   const psql = (sql: string): string => `cd /; runuser -u postgres -- psql -Atc "${sql}"`
 
   it("is refused with all that has to be done first", async () => {

@@ -19,7 +19,7 @@ const textsOf = (page: string): readonly string[] =>
       .replaceAll("postgresql/18/", `postgresql/${newest}/`)
       .replaceAll("/opt/pg18/bin", programs),
   )
-const [, oldService = ""] = textsOf("docs/tutorial/postgresql.md")
+const oldService = textsOf("docs/tutorial/postgresql.md").find((text) => text.startsWith("[[service]]")) ?? ""
 const [install = "", restart = "", ...major] = textsOf("docs/how-to/postgresql/upgrades.md")
 const [prepare = "", remove = "", upgrade = "", newService = "", add = "", analyze = "", ...rest] = major
 const [dropOld = "", abort = "", changeBack = "", acceptLoss = "", reinit = ""] = rest

@@ -40,7 +40,7 @@ export class ReadmeCluster {
     // The manual's examples have the credential in the home directory.
     await this.#machines.must("own", "cp ~/.config/quorumbeat/cloudflare/*/*/operator.credential ~")
     const init = /quorumbeat init qbw1\S+/.exec(this.#deployed)?.[0] ?? ""
-    const token = await this.#machines.tokenFrom("a1", init, ["office", "berlin", ""])
+    const token = await this.#machines.tokenFrom("a1", init, ["office", "north", ""])
     await this.#machines.must("a2", `quorumbeat join ${token}`)
     for (const name of ["a1", "a2"] as const) await this.#machines.must(name, "systemctl start quorumbeat")
     await this.healthy()

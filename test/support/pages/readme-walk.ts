@@ -17,11 +17,11 @@ export interface Step {
 }
 
 /** The commands below a heading, one for each machine that runs it. */
-export function stepsOf(heading: string): readonly Step[] {
-  const blocks = blocksBelow("README.md", heading)
+export function stepsOf(heading: string, page = "README.md"): readonly Step[] {
+  const blocks = blocksBelow(page, heading)
   return blocks.flatMap(({ language, text, machines, line }, index) => {
     if (language !== "sh") return []
-    if (machines.length === 0) throw new Error(`README.md:${line} names no machine to run on`)
+    if (machines.length === 0) throw new Error(`${page}:${line} names no machine to run on`)
     const next = blocks[index + 1]
     const dialogue = next?.language === "text" ? next.text.trimEnd().split("\n") : []
     const commands = text.trimEnd().split("\n")
