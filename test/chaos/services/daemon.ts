@@ -1,5 +1,5 @@
 /**
- * `daemon.ts SERVICE PORT`: a server that fences itself with the lease file, as docs/how-to/set-up/fencing.md says. It returns each
+ * `daemon.ts SERVICE PORT`: a server that fences itself with the lease file, as docs/how-to/set-up/self-fencing.md says. It returns each
  * datagram with its host name before it and its epoch after it.
  */
 import "../../support/runner/keep-compiled.ts"

@@ -1,4 +1,4 @@
-/** A pair whose pointer is the Hetzner recipe of docs/how-to/set-up/clients.md, with the real `hcloud` and a local mock. */
+/** A pair whose pointer is the Hetzner recipe of docs/how-to/set-up/clouds.md, with the real `hcloud` and a local mock. */
 import { once } from "node:events"
 import { readFileSync, writeFileSync } from "node:fs"
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http"
@@ -80,7 +80,7 @@ export function useFloatingIp(name: string) {
   }
 
   function pointerTable(directory: string): string {
-    const page = readFileSync(join(import.meta.dirname, "../../../docs/how-to/set-up/clients.md"), "utf8")
+    const page = readFileSync(join(import.meta.dirname, "../../../docs/how-to/set-up/clouds.md"), "utf8")
     const recipe = page.slice(page.indexOf("A floating IP at Hetzner Cloud\n"))
     const [program, tokenFile] = [join(directory, "floating"), join(directory, "hetzner.token")]
     writeFileSync(program, /#!\/bin\/sh[^`]*/.exec(recipe)?.[0] ?? "", { mode: 0o755 })

@@ -1,4 +1,4 @@
-// `quorumbeat guard` as an operator's script runs it, and the server of docs/how-to/set-up/fencing.md that refuses lower epochs.
+// `quorumbeat guard` as an operator's script runs it, and the server of docs/how-to/set-up/self-fencing.md that refuses lower epochs.
 import { spawn } from "node:child_process"
 import { once } from "node:events"
 import { readFileSync } from "node:fs"
@@ -53,7 +53,7 @@ describe("guard", () => {
   })
 })
 
-test("the server of docs/how-to/set-up/fencing.md refuses writes of lower epochs, also after a restart", async () => {
+test("the server of docs/how-to/set-up/self-fencing.md refuses writes of lower epochs, also after a restart", async () => {
   const directory = temporaryDirectory()
   const port = 20_000 + (process.pid % 10_000)
   const write = async (epoch: string | undefined): Promise<number> => {
@@ -83,9 +83,9 @@ async function guarded(file: string, epoch: string, command: readonly string[]) 
   return { status, ...texts }
 }
 
-/** The JavaScript block of docs/how-to/set-up/fencing.md, run as it stands. */
+/** The JavaScript block of docs/how-to/set-up/self-fencing.md, run as it stands. */
 async function serve(directory: string, port: number) {
-  const page = readFileSync(join(import.meta.dirname, "../../../docs/how-to/set-up/fencing.md"), "utf8")
+  const page = readFileSync(join(import.meta.dirname, "../../../docs/how-to/set-up/self-fencing.md"), "utf8")
   const [, source = ""] = /```js\n([\s\S]*?Quorumbeat-Epoch[\s\S]*?)```/i.exec(page) ?? []
   expect(source).not.toBe("")
   const child = spawn(process.execPath, ["--input-type=module", "--eval", source], {

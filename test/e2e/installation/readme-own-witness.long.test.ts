@@ -63,7 +63,6 @@ async function run(blocks: readonly Block[]): Promise<string> {
     const commands = text.replace("https://alerts.example.com", "http://10.0.0.9:8080")
     for (const name of machines) output += await containers.of(name).must(commands)
   }
-  console.log(output) // DEBUG
   return output
 }
 
@@ -95,7 +94,6 @@ it("the first tutorial adds alerts, and its checks and rehearsal pass", async ()
   // The findings, and so the exit status, depend on the machine that runs the containers.
   const [doctor] = blocksBelow(tutorial, "## 5. Check the machines")
   const { status, output } = await a1.run(doctor?.text ?? "")
-  console.log(output) // DEBUG
   expect([0, 1], output).toContain(status)
   expect(output).toContain("a2")
   expect(await step("6. Rehearse a switchover")).toMatch(/\npassed.*\n$/)
