@@ -3,7 +3,8 @@ import { expect, test } from "vitest"
 import { nodeId } from "../../../protocol/units.ts"
 import { type Plain, resource, service } from "../../support/config-builder.ts"
 import { apply, calmCluster, changeableWorld } from "../../support/configurations.ts"
-import type { World } from "../world/world.ts"
+import { configOf } from "../../support/layouts.ts"
+import { World } from "../world/world.ts"
 
 const limited = (name: string, timeout: number, more: Plain = {}): Plain =>
   service(name, { proof: "watchdog", resource: [{ ...resource(name), stop_timeout_ms: timeout }], ...more })
@@ -62,4 +63,20 @@ test("[R13] a node whose stop keeps failing goes after 30 s and twice the timeou
   expect(world.host(1).node).toBeDefined()
   expect(world.runUntil(() => world.host(1).node === undefined, 2_000)).toBe(true)
   expect(world.violations).toEqual([])
+})
+
+test("[R13] an assignment that crosses the stop of its node's agent needs no fencing", () => {
+  const config = configOf("1x3", { service: [service("web", { proof: "operator" })] })
+  const blocked = Array.from({ length: 24 }, (_, index) => index / 2).filter((delay) => {
+    const world = new World(config, { seed: 1, serviceDelay: 1 })
+    world.start()
+    world.runUntil(() => world.active("web").length === 1, 30_000)
+    world.run(500)
+    world.command(1, { kind: "node-standby", node: nodeId(1) })
+    world.runUntil(() => world.active("web").length === 0, 5_000)
+    world.run(delay)
+    world.event(nodeId(2), { kind: "stop-requested" })
+    return !world.runUntil(() => world.active("web")[0] === 3, 5_000)
+  })
+  expect(blocked).toEqual([])
 })
