@@ -31,6 +31,7 @@ import {
   type Resource,
 } from "../resource.ts"
 import { checkUnit, unmanagedMounts } from "./check.ts"
+import { cleanupUnit, mayHaveLeftWorkload, serviceSettings } from "./cleanup.ts"
 import { controlGroups, processesOf } from "./control-group.ts"
 import type { SystemdResource as SystemdConfig } from "./description.ts"
 import {
@@ -42,7 +43,7 @@ import {
   watchedMembers,
 } from "./findings.ts"
 import { readGroup, type UnitGroup, unitsOf } from "./group.ts"
-import { isGuardedAtBoot, revocationPath } from "./guards.ts"
+import { isGuardedAtBoot, revocationPath, volatile } from "./guards.ts"
 import { countRestarts, noRestarts, type Restarts, restartsMax } from "./restarts.ts"
 import { linesOf, listed, type Systemctl, systemctl, systemctlPath, type Unit } from "./systemctl.ts"
 
@@ -76,6 +77,8 @@ export interface SystemdPlaces {
   readonly systemctl: string
   /** Directory where control groups are mounted. */
   readonly controlGroups: string
+  /** Directory for temporary units. */
+  readonly units?: string
 }
 
 const places: SystemdPlaces = { systemctl: systemctlPath, controlGroups }
@@ -94,6 +97,8 @@ export class SystemdResource implements Resource {
   #mounts: { readonly unmanaged: readonly string[]; readonly until: AdjustedInstant } | undefined
   /** `undefined` after a stop: a unit that is then started by hand is running, however often it restarts. */
   #restarts: Restarts | undefined = noRestarts
+  /** Whether a start has preceded this stop, and its failed units have not been examined yet. */
+  #wasStarted = false
   /** As systemd last showed it. */
   #group: UnitGroup | undefined
   /** The condition for which systemd skipped the last start, as long as it fails. */
@@ -146,6 +151,7 @@ export class SystemdResource implements Resource {
   async stop(epoch: string): Promise<void> {
     const deadline = after(monotonicNow(), this.config.stopTimeout)
     this.#restarts = undefined
+    this.#wasStarted ||= !existsSync(this.#revocation)
     this.#closeGuard()
     // An operator may have restarted it since the last check.
     if (this.#outside.length > 0) await failureOf(this.#read())
@@ -167,6 +173,7 @@ export class SystemdResource implements Resource {
           reasonOf,
         )
       finding = await settled(remains, deadline)
+      if (await this.#cleanUp(epoch, deadline)) finding = await settled(remains, deadline)
       if (finding.kind === "stopped") return
     } while (this.#names.some((name) => !stopped.has(name)) && monotonicNow() < deadline)
     await this.#endProcesses(deadline)
@@ -275,6 +282,44 @@ export class SystemdResource implements Resource {
         (unit) => areOutside(unit) || (unit.SubState === "exited" && !exist(unit) && !areExpected(unit)),
       )
       .flatMap(({ InvocationID }) => InvocationID || [])
+    this.#setOutside(runs)
+  }
+
+  /** Returns whether a failed unit may have left a workload. It stays failed unless its ExecStop succeeds. */
+  async #cleanUp(epoch: string, deadline: AdjustedInstant): Promise<boolean> {
+    const { areOutside, areExpected } = this.#processes
+    let isFound = false
+    for (const unit of this.#units.filter(({ ActiveState }) => ActiveState === "failed")) {
+      if (!areOutside(unit) && (!this.#wasStarted || areExpected(unit))) continue
+      const settings = serviceSettings(await linesOf(this.#systemctl(), unit.Id))
+      if (!areOutside(unit) && !mayHaveLeftWorkload(unit, settings)) continue
+      isFound = true
+      this.#setOutside([...new Set([...this.#outside, unit.InvocationID])])
+      const reason = await failureOf(this.#runExecStop(unit, settings, epoch, deadline))
+      if (reason !== undefined) this.#context.log(`cannot run the ExecStop of ${unit.Id}: ${reason}`)
+    }
+    this.#wasStarted &&= !this.#units.every(isInactive)
+    return isFound
+  }
+
+  async #runExecStop(
+    { Id }: Unit,
+    settings: readonly string[],
+    epoch: string,
+    deadline: AdjustedInstant,
+  ): Promise<void> {
+    const timeLimit = millis(Math.floor(elapsed(monotonicNow(), deadline)))
+    const copy = cleanupUnit(Id, settings, timeLimit)
+    if (copy === undefined || timeLimit <= 0) return
+    const path = join(this.#places.units ?? volatile, copy.name)
+    // The settings may include secrets.
+    writeFileSync(path, copy.text, { mode: 0o600 })
+    const job = { ...this.#job("start", epoch, ["--", copy.name]), verb: "stop", timeLimit }
+    const status = await this.#context.run({ ...job, action: "stop" }).finally(() => removeQuietly(path))
+    if (status === 0) await this.#systemctl()("reset-failed", "--", Id)
+  }
+
+  #setOutside(runs: readonly string[]): void {
     if (runs.join() === this.#outside.join()) return
     this.#outside = runs
     this.#tryWrite(this.#outsidePath, runs.join("\n"), "a restart of the agent would hide a failed stop")

@@ -9,7 +9,7 @@ export interface Processes {
   readonly exist: (unit: Unit) => boolean
   /** Whether the unit's start left a daemon that systemd does not watch. */
   readonly areExpected: (unit: Unit) => boolean
-  /** Whether this run of the unit was active without a process, so only ExecStop can end its work. */
+  /** Whether this run of the unit has a workload outside its control group, which only ExecStop ends. */
   readonly areOutside: (unit: Unit) => boolean
 }
 

@@ -18,7 +18,7 @@ import { listed, systemctl, type Unit } from "./systemctl.ts"
 const fileName = "zz-quorumbeat.conf"
 const persistent = "/etc/systemd/system"
 /** Used if /etc is read-only. It exists only on a machine that runs systemd. */
-const volatile = "/run/systemd/system"
+export const volatile = "/run/systemd/system"
 
 /** Times in ms until the groups are read again, because an operator may change a unit's members. */
 const intervals = { passed: 60_000, failed: 10_000 }

@@ -15,7 +15,7 @@ const properties = [
   ...["Id", "LoadState", "UnitFileState", "DropInPaths", "RefuseManualStart", "RefuseManualStop"],
   ...["ActiveState", "SubState", "Job", "Result", "ConditionResult", "ConditionTimestamp", "NRestarts"],
   ...["Type", "RemainAfterExit", "Accept", "ControlGroup", "Slice", "SendSIGKILL"],
-  ...["TimeoutStartUSec", "TimeoutStopUSec", "RestartUSec", "InvocationID"],
+  ...["TimeoutStartUSec", "TimeoutStopUSec", "RestartUSec", "InvocationID", "ExecMainCode"],
   ...["Wants", "Requires", "BindsTo", "Upholds", "Triggers", "ConsistsOf", "PropagatesStopTo"],
   ...["WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy", "After"],
 ] as const

@@ -193,6 +193,21 @@ describe("a target with a slow daemon, a socket and a timer", () => {
   })
 })
 
+describe("[SU10] a workload outside the control group", () => {
+  step("is stopped after half of a start, before another node starts it", async () => {
+    const unit = `[Service]\nType=oneshot\nRemainAfterExit=yes\nEnvironment=NAME=work-%p-%i
+ExecStart=systemd-run --unit $NAME sleep infinity\nExecStart=test ! -e /etc/half
+ExecStop=systemctl \\\n  stop $NAME\n`
+    for (const node of [a1, a2]) node.write("/etc/systemd/system/stack@.service", unit)
+    await a1.must(`${add("stack", "10.0.0.61", "stack@x.service")}; quorumbeat service move stack a2`)
+    await a1.run("touch /etc/half; quorumbeat service move stack a1")
+    await a1.until("journalctl -u quorumbeat-stop-stack@x | grep Finished")
+    await a2.until("systemctl is-active work-stack-x")
+    await expectStopped(a1, "work-stack-x")
+    await a1.must("quorumbeat service remove stack --yes")
+  })
+})
+
 describe("[SU6] the guard", () => {
   step("goes in a downgrade", async () => {
     await a1.must("/var/lib/dpkg/info/quorumbeat.postrm upgrade 0.4.1")

@@ -46,7 +46,11 @@ function machineWith(units: ShownUnits, { status = 0, mounted = "", stopTimeout 
   }
   const config = { ...configOf(Object.keys(units)[0] ?? ""), stopTimeout }
   const create = () =>
-    new SystemdResource(config, context, { systemctl: "/bin/true", controlGroups: directory })
+    new SystemdResource(config, context, {
+      systemctl: "/bin/true",
+      controlGroups: directory,
+      units: directory,
+    })
   const group = join(directory, mounted, "system.slice/db.service")
   mkdirSync(group, { recursive: true })
   /** The PID 0 is in another namespace, and gets no signal. */
@@ -237,6 +241,23 @@ describe("[H6] [SU4] a stop", () => {
       expect(await failureOf(each.stop("1.1.1"))).toEqual(expected)
     machine.units = db({ InvocationID })
     await machine.resource.stop("1.1.1")
+  })
+
+  const oneshot = { Type: "oneshot", RemainAfterExit: "yes", ExecMainCode: "1" }
+  it.each<[string, Partial<Unit>, string, boolean]>([
+    ["half of a start", oneshot, "ExecStop=/bin/down", true],
+    ["a start that never ran", { ...oneshot, ExecMainCode: "0" }, "ExecStop=/bin/down", false],
+    ["a start with nothing to undo", oneshot, "ExecStop=/bin/down\nExecStop=", false],
+    ["a killed client", { ExecMainCode: "2" }, "ExecStart=docker run db\nExecStop=/bin/down", true],
+    ["a container that exited", { ExecMainCode: "1" }, "ExecStart=docker run db\nExecStop=/bin/down", false],
+    ["a killed daemon", { ExecMainCode: "2" }, "ExecStart=dockerd\nExecStop=/bin/down", false],
+  ])("[SU10] depends on ExecStop only if a workload may be left: %s", async (_, unit, settings, isLeft) => {
+    const machine = machineWith(db({ ...unit, ActiveState: "failed", InvocationID: "a" }), { status: 1 })
+    machine.condition = `[Service]\n${settings}`
+    await machine.start()
+    for (const create of [() => machine.resource, machine.create])
+      expect((await failureOf(create().stop("1.1.1"))) !== undefined).toBe(isLeft)
+    expect(machine.calls.includes("start quorumbeat-stop-db.service")).toBe(isLeft)
   })
 
   it("kills a process that KillMode has spared and that ignores SIGTERM", async () => {
