@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest"
-import { warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
+import { newWarnings, warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
+import { ticketName } from "../../../../protocol/units.ts"
 import { clusterConfig } from "../../host/fixtures.ts"
 
 const address = { kind: "ip", name: "address", address: "10.0.0.60/24" }
@@ -35,6 +36,13 @@ it("[G1] a file system on a replicated disk gets no warning, because each node h
   const service = { name: "db", replicas: true, nodes: ["a1", "a2"], proof: "gate" }
   const config = clusterConfig({ service: [{ ...service, resource: [disk, mount, address] }] })
   expect(warningsOf(config)).toEqual([])
+})
+
+it("[LC18] a service that gets another ticket gets a warning about its fencing tokens", () => {
+  const from = clusterConfig({ service: [{ name: "web", nodes: ["a1", "a2"], resource: [address] }] })
+  const to = { ...from, services: from.services.map((each) => ({ ...each, ticket: ticketName("other") })) }
+  expect(newWarnings(from, from)).toEqual([])
+  expect(newWarnings(from, to)).toEqual([{ warning: expect.stringContaining("fencing tokens may be lower") }])
 })
 
 it("[H7] an environment that sets variables of the agent gets a warning", () => {
