@@ -14,6 +14,7 @@ import type { ServiceState } from "../core/service/state.ts"
 import { writeLogLine } from "./control/log-writer.ts"
 import { abandonedServices } from "./control/services/activation-file.ts"
 import { type RecordedAddress, readAddressRecord, writeAddressRecord } from "./files/address-record.ts"
+import { type GateRecord, removeGateRecord, storeGateRecord } from "./files/gate-record.ts"
 import { addressesOfServices, gatedServices, virtualIpsAnywhere } from "./gated-services.ts"
 import { removeMark } from "./kernel/address-changes.ts"
 import { wallNow } from "./kernel/clock.ts"
@@ -36,6 +37,9 @@ export class OwnAddresses {
   #record: readonly RecordedAddress[]
   /** The record as the disk has it. */
   #stored: readonly RecordedAddress[] | undefined
+  /** What the watcher closes after a boot (SPEC GB7), and its text on the disk. */
+  #closed: GateRecord | undefined
+  #storedClosed: string | undefined
   #isWriting = false
   #hasWriteFailed = false
   #hasAbandoned = false
@@ -73,7 +77,6 @@ export class OwnAddresses {
     if (watch === undefined) return gatedServices(config, this.#options.self)
     attempt(() => watch.update())
     this.#record = this.#nextRecord(watch)
-    void this.#store()
     const own = this.#record.filter(({ of }) => of === "machine")
     this.#yielded = own.map(zoned).filter((address) => this.#yielded.includes(address))
     this.#open = own.filter((ip) => !this.#yielded.includes(zoned(ip)))
@@ -82,7 +85,12 @@ export class OwnAddresses {
     const { runtimeDirectory, self } = this.#options
     const abandoned = abandonedServices(runtimeDirectory, config, self)
     this.#hasAbandoned = abandoned.length > 0
-    return gatedServices(config, self, this.#open.map(zoned), strays.map(zoned), abandoned)
+    const gated = gatedServices(config, self, this.#open.map(zoned), strays.map(zoned), abandoned)
+    const addresses = [...gated.addresses.values()].flat()
+    const servicePorts = [...gated.servicePorts.values()].flat()
+    this.#closed = { kind: "closed", addresses, servicePorts, ports: [], nodes: [] }
+    void this.#store()
+    return gated
   }
 
   #nextRecord(watch: InterfaceWatch): readonly RecordedAddress[] {
@@ -100,12 +108,15 @@ export class OwnAddresses {
 
   /** Until a write succeeds, only the gate's tables tell the next agent. */
   async #store(): Promise<void> {
-    const record = this.#record
+    const [record, closed] = [this.#record, this.#closed]
     if (this.#isWriting || record === this.#stored) return
     this.#isWriting = true
     try {
       if (JSON.stringify(record) !== JSON.stringify(this.#stored))
         await writeAddressRecord(this.#options.stateDirectory, record)
+      if (closed !== undefined && JSON.stringify(closed) !== this.#storedClosed)
+        await storeGateRecord(this.#options.stateDirectory, closed)
+      this.#storedClosed = JSON.stringify(closed)
       this.#stored = record
       this.#hasWriteFailed = false
     } catch (cause) {
@@ -152,7 +163,8 @@ export class OwnAddresses {
 
   /** The cluster ends (SPEC LC31). `after-stop` would remove an address that still has the mark. */
   giveToMachine(): void {
-    const { native } = this.#options
+    const { native, stateDirectory } = this.#options
+    removeGateRecord(stateDirectory)
     if (native === undefined) return
     for (const ip of this.#record) {
       const reason = attempt(() => {

@@ -1,6 +1,7 @@
 /**
  * `quorumbeat gate-watcher` keeps the gate closed while no agent runs (SPEC GB6). A reload of the
  * firewall would otherwise open gated ports, NAT for a virtual IP, and a copy of the address on `lo`.
+ * With `--once` it exits after the first check, so that the boot can wait for it (SPEC GB7).
  */
 import { existsSync } from "node:fs"
 import { join } from "node:path"
@@ -37,9 +38,10 @@ export async function gateWatcher(parameters: readonly string[]): Promise<number
   const native = await loadNative()
   if (native.kind === "error") return exitStatus.done
   // There is no record if the runtime directory was full.
-  const gate = readGateRecord(runtime) ?? findClosedGate(native.value, state)
+  const gate = readGateRecord(runtime) ?? findClosedGate(native.value, state) ?? readGateRecord(state)
+  const checks = parameters.includes("--once") ? 1 : Number.POSITIVE_INFINITY
   if (gate !== undefined && !wasRemoved(state))
-    await keepClosed(native.value, gate, join(state, lockFileName))
+    await keepClosed(native.value, gate, join(state, lockFileName), checks)
   return exitStatus.done
 }
 
@@ -90,11 +92,12 @@ function wasRemoved(stateDirectory: string): boolean {
 }
 
 /** Resolves when an agent has the lock, or when the state directory has been emptied. */
-async function keepClosed(native: Native, gate: ClosedGate, lock: string): Promise<void> {
+async function keepClosed(native: Native, gate: ClosedGate, lock: string, checks: number): Promise<void> {
   const socket = new NetlinkSocket(native, netlinkNetfilter)
   let checked: number | undefined
   let lastFailure: string | undefined
-  for (;;) {
+  for (let count = 0; count < checks; count += 1) {
+    if (count > 0) await sleep(checkInterval)
     // Read before the lock, so that the kernel refuses a repair after a new agent's first transaction.
     const generation = generationOf(socket)
     if (!existsSync(lock) || isHolderAlive(lock)) return
@@ -105,7 +108,6 @@ async function keepClosed(native: Native, gate: ClosedGate, lock: string): Promi
     })
     if (failure !== undefined && failure !== lastFailure) print(`gate-not-repaired: ${failure}; retrying`)
     lastFailure = failure
-    await sleep(checkInterval)
   }
 }
 

@@ -85,6 +85,16 @@ ip address add 10.9.0.50/32 dev lo
 nft flush ruleset
 await lo-closed-after-kill is_closed
 
+# A boot leaves neither tables nor runtime files, and the agent then waits for the network.
+systemctl stop quorumbeat-gate-watcher
+rm /run/quorumbeat/closed-gate.json
+reload
+printf '[Service]\nExecStartPre=/bin/sleep 60\n' >/run/systemd/system/quorumbeat.service.d/late.conf
+systemctl daemon-reload
+systemctl --no-block start quorumbeat
+await closed-before-agent is_closed
+rm /run/systemd/system/quorumbeat.service.d/late.conf
+
 dpkg -r quorumbeat
 await ended-by-removal is quorumbeat-gate-watcher inactive
 reload

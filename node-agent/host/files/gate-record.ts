@@ -1,12 +1,14 @@
 /**
  * `<runtime dir>/closed-gate.json`: what the last agent left closed (SPEC GB6). The watcher cannot ask the
  * kernel, because the command after `systemctl stop` may flush the tables before the watcher has started.
+ * The file of that name in the state directory has what to close after a boot (SPEC GB7).
  */
 import { existsSync, readFileSync } from "node:fs"
+import { rm } from "node:fs/promises"
 import { join } from "node:path"
 import * as v from "valibot"
 import { transports } from "../../../protocol/configuration/ports.ts"
-import { removeQuietly, replaceFileNow } from "./replace.ts"
+import { removeQuietly, replaceFile, replaceFileNow } from "./replace.ts"
 
 const list = <T extends v.GenericSchema>(item: T) => v.pipe(v.array(item), v.readonly())
 const schema = v.object({
@@ -17,24 +19,31 @@ const schema = v.object({
   servicePorts: list(v.object({ port: v.number(), protocol: v.picklist(transports) })),
 })
 
-type GateRecord = v.InferOutput<typeof schema>
+export type GateRecord = v.InferOutput<typeof schema>
 
 /** `undefined` if there is no file. Throws if it is damaged or cannot be read. */
-export function readGateRecord(runtimeDirectory: string): GateRecord | undefined {
-  const path = pathIn(runtimeDirectory)
+export function readGateRecord(directory: string): GateRecord | undefined {
+  const path = pathIn(directory)
   return existsSync(path) ? v.parse(schema, JSON.parse(readFileSync(path, "utf8"))) : undefined
 }
 
 /** Throws the error of `node:fs`. */
-export function writeGateRecord(runtimeDirectory: string, record: GateRecord): void {
+export function writeGateRecord(directory: string, record: GateRecord): void {
   const content = `${JSON.stringify(record)}\n`
-  replaceFileNow(pathIn(runtimeDirectory), content, { mode: 0o600, survives: "nothing" })
+  replaceFileNow(pathIn(directory), content, { mode: 0o600, survives: "nothing" })
 }
 
-export function removeGateRecord(runtimeDirectory: string): void {
-  removeQuietly(pathIn(runtimeDirectory))
+/** Rejects with the error of `node:fs`. The caller must not write concurrently. */
+export async function storeGateRecord(directory: string, record: GateRecord): Promise<void> {
+  const path = pathIn(directory)
+  if (record.addresses.length + record.servicePorts.length === 0) return rm(path, { force: true })
+  await replaceFile(path, `${JSON.stringify(record)}\n`, { mode: 0o600, survives: "replacement" })
 }
 
-function pathIn(runtimeDirectory: string): string {
-  return join(runtimeDirectory, "closed-gate.json")
+export function removeGateRecord(directory: string): void {
+  removeQuietly(pathIn(directory))
+}
+
+function pathIn(directory: string): string {
+  return join(directory, "closed-gate.json")
 }

@@ -43,7 +43,7 @@ resource = [
 
 const psql = (sql: string): string => `cd /; runuser -u postgres -- psql -Atc "${sql}"`
 
-it("[SU9] a reboot of the owner stops everything in the cluster's order, and nothing fails", async () => {
+it("[SU9] [GB7] a reboot of the owner stops everything in the cluster's order, and nothing fails", async () => {
   const cluster = await SystemdCluster.create("plain-reboot", { configured: postgresql })
   onTestFinished(() => cluster.end(), 60_000)
   await cluster.start()
@@ -75,6 +75,9 @@ it("[SU9] a reboot of the owner stops everything in the cluster's order, and not
     await cluster.healthy("a1", "a2")
   })
   expect(await a1.must("cat /var/log/stops")).toBe("front\nstatd\nshop\ncart\nproxy\ndocker\n")
+  const boot = await a1.must("journalctl -b")
+  expect(boot).toMatch(/gate-repaired: [^\n]*10\.0\.0\.51.*Reached target network-pre/s)
+  expect(boot).not.toContain("ordering cycle")
   expect(refused).toBe(0)
   expect(await a1.must("quorumbeat history")).not.toMatch(/has failed|cannot use/)
   await a1.must("systemctl is-active quorumbeat-shutdown; systemctl stop quorumbeat")

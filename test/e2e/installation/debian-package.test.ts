@@ -74,13 +74,14 @@ it("it is installed, started, killed, upgraded, removed, reinstalled and purged,
   expectSteps("guest-package.sh", packageSteps)
 })
 
-it("[GB4] [GB6] the gate of a stopped or killed agent closes again after a reload of the firewall", {
+it("[GB4] [GB6] [GB7] the gate of a stopped or killed agent closes again after a reload of the firewall", {
   timeout: 2 * limit,
 }, () => {
   // The script ends at the first step that fails.
   expectSteps("guest-gate-watcher.sh", [
     "nat-closed-after-stop",
     "lo-closed-after-kill",
+    "closed-before-agent",
     "open-without-services",
   ])
 })
