@@ -70,6 +70,7 @@ const table: readonly Row[] = [
   serviceDue.pointers,
   serviceDue.checks,
   serviceDue.plugs,
+  serviceDue.leftovers,
   serviceDue.savedGate,
   quorumDue.sealing,
   serviceDue.fenceCalls,

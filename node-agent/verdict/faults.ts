@@ -38,6 +38,11 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
       text: `service ${service} was changed or removed, but may still be running on ${from.node}: ${reason}`,
       fix: "Stop it by hand. If its old stop action still fails, restart this agent.",
     })),
+    ...(status.failed_stops_on ?? []).map((node) => ({
+      critical: true as const,
+      text: `a service was changed or removed, but may still be running on ${node}`,
+      fix: `The status on ${node} shows the service and the cause.`,
+    })),
     ...(keyFile === undefined
       ? []
       : [

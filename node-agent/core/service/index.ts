@@ -39,7 +39,7 @@ import {
 } from "./outcomes.ts"
 import { sendPhases } from "./phases.ts"
 import { onPointersChecked, sendPointerFaults } from "./pointers/reports.ts"
-import { onOldServiceReport } from "./replace.ts"
+import { onOldServiceReport, reportLeftovers } from "./replace.ts"
 import { driveReplicas, onReplicaReport } from "./replicas/instance.ts"
 import { watchSites } from "./replicas/site-watch.ts"
 import type { ServiceStep } from "./state.ts"
@@ -122,6 +122,7 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
     case "service-stop-failed":
       return onStopFailed(step, event.service, event.operation, event.reason)
     case "old-services-stopped":
+      step.node.hasLeftovers = undefined
       return noteOldStops(step, step.node.self.id, event.checksum)
     case "former-service-told":
       return onOldServiceReport(step, event.service, event.failure)
@@ -176,6 +177,7 @@ export const serviceDue = {
   fenceCalls: { run: endFenceCalls, next: noWakeUp },
   fenceRequests: { run: dropFenceRequests, next: noWakeUp },
   plugs: { run: reportPlugs, next: noWakeUp },
+  leftovers: { run: reportLeftovers, next: noWakeUp },
   savedGate: { run: reportSavedGate, next: noWakeUp },
   pointers: { run: sendPointerFaults, next: noWakeUp },
   checks: { run: sendChecks, next: noWakeUp },

@@ -1,10 +1,14 @@
 /** Services that a new configuration adds, removes or changes (SPEC LC8). */
 import { isSameService } from "../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import type { ServiceName } from "../../../protocol/units.ts"
+import type { NodeId, ServiceName } from "../../../protocol/units.ts"
+import { reportsOldStops } from "../../../protocol/version.ts"
+import { beginAct, endAct, updateView } from "../quorum/view.ts"
+import { order, ringVersion } from "../ring/token.ts"
 import { report } from "../step/notices.ts"
+import { nameOf } from "../step/step.ts"
 import { unknownActivation } from "./start.ts"
-import type { ServiceStep } from "./state.ts"
+import type { ServiceState, ServiceStep } from "./state.ts"
 
 /**
  * The state of a new or changed service is unknown until the control process has probed it. That process also
@@ -31,7 +35,33 @@ export function onOldServiceReport(
   service: ServiceName,
   failure: string | undefined,
 ): void {
+  if (failure !== undefined) step.node.hasLeftovers = true
   const where = `as it was before the change, on ${step.node.self.name}`
   if (failure === undefined) report(step, "service-cleared", service, `stopped ${where}`)
   else report(step, "service-stop-failed", service, `${where}: ${failure}`)
+}
+
+/** Each member reports once per view, because a new view starts without the reports. */
+export function reportLeftovers(step: ServiceStep): void {
+  const { node } = step
+  const { view, hasLeftovers: exist = false } = node
+  if (view === undefined || exist === (view.leftovers?.includes(node.self.id) ?? false)) return
+  if (node.membership.kind !== "operational" || ringVersion(node) < reportsOldStops) return
+  if (beginAct(node, "leftovers")) order(step, { kind: "leftovers", exist })
+}
+
+export function onLeftoversDelivered(node: ServiceState, origin: NodeId, exist: boolean): void {
+  if (origin === node.self.id) endAct(node, "leftovers")
+  const others = node.view?.leftovers?.filter((id) => id !== origin) ?? []
+  updateView(node, () => ({ leftovers: exist ? [...others, origin] : others }))
+}
+
+export interface LeftoverStatus {
+  /** The other members that cannot stop a changed or removed service. Missing if there is none. */
+  readonly failed_stops_on?: readonly string[]
+}
+
+export function leftoverStatus(node: ServiceState): LeftoverStatus {
+  const others = node.view?.leftovers?.filter((id) => id !== node.self.id) ?? []
+  return others.length === 0 ? {} : { failed_stops_on: others.map((id) => nameOf(node, id)) }
 }

@@ -29,6 +29,7 @@ export function startServices(
     unseenFencedFrom: after(now, startupGrace),
     deadDevices: new Map(),
     gateFault: undefined,
+    hasLeftovers: undefined,
     firewall: undefined,
     expected: undefined,
     pointers: undefined,

@@ -1,4 +1,4 @@
-/** A failed gate and a saved firewall that contains the gate, as the whole site sees them. */
+/** A failed gate, a saved firewall that contains the gate, and a failed stop, as the whole site sees them. */
 import { expect, test } from "vitest"
 import { createRandom } from "../../../node-agent/core/step/random.ts"
 import { faultsIn } from "../../../node-agent/verdict/faults.ts"
@@ -116,4 +116,19 @@ test("[G7] the forecast includes the pacing of all addresses that share an inter
   }
   expect(takeoverBeside("eth0")).toBeGreaterThan(41_000)
   expect(takeoverBeside("eth1")).toBeLessThan(3_000)
+})
+
+test("[H21] a removed service that does not stop is a fault on the other members, also after their restart", () => {
+  const world = started(selfLease)
+  const { id, config } = world.host(2)
+  const aware = () => ids.filter((each) => faultsAt(world, each).includes("may still be running on n2"))
+  world.event(id, { kind: "former-service-told", service: serviceName("old"), failure: "exit status 1" })
+  world.run(500)
+  world.kill(1)
+  world.start(1)
+  world.run(4_000)
+  expect(aware()).toEqual([1, 3])
+  world.event(id, { kind: "old-services-stopped", checksum: config.checksum })
+  world.run(500)
+  expect(aware()).toEqual([])
 })
