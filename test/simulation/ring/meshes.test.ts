@@ -141,3 +141,11 @@ describe.each([later, first])("[R5] [R6] $when", ({ run, chosen }) => {
     },
   )
 })
+
+test.each([632, 942, 1012])(
+  "[R5] [R7] mesh %i: small rings that call each other at different times still merge",
+  (index) => {
+    const graph = partialMeshes(5)[index]
+    expect(graph && cutFirst(5, graph)).toEqual([])
+  },
+)
