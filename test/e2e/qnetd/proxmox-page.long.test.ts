@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it, vi } from "vitest"
 import { parseInvitation } from "../../../node-agent/host/witness/invitation.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { CorosyncHosts } from "../../support/corosync/hosts.ts"
-import { blocksOf } from "../../support/pages/pages.ts"
+import { blocksOf, readPage } from "../../support/pages/pages.ts"
 
 vi.setConfig({ testTimeout: 240_000 })
 
@@ -222,3 +222,8 @@ async function refused(action: string, message: RegExp): Promise<void> {
   expect(outcome).toEqual({ status: 1, output: expect.stringMatching(message) })
   expect(readFileSync(sharedFile, "utf8")).toBe(before)
 }
+
+it("the page's last command deletes the cluster at the witness", async () => {
+  const [command] = /quorumbeat witness delete[^`]*/.exec(readPage("docs/how-to/corosync/proxmox.md")) ?? []
+  expect(await hosts.must("own", `${command} --yes`)).toContain("cluster office: deleted")
+})
