@@ -23,6 +23,9 @@ import type { RingKeyName } from "../step/ring-keys.ts"
 import { isOpenToWitness } from "./sealing.ts"
 import type { QuorumState } from "./state.ts"
 
+/** The size of a memo before it is compressed and sealed. A clear one has at most `memoBytesMax`. */
+export const sealedMemoCharactersMax = 4 * memoBytesMax
+
 /** Each purpose has its own key. `context` is authenticated, and is not part of the result. */
 export interface Binding {
   readonly purpose: "document" | "memo"
@@ -72,7 +75,7 @@ function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): Leas
   }
   if (!isOpenToWitness(node)) {
     // The witness must refuse a memo that is too large for the ring, however well it compresses.
-    const length = text.length > memoBytesMax ? text.length : 0
+    const length = text.length > sealedMemoCharactersMax ? text.length : 0
     return { ...claim, memo: { base, text: envelope(text, "").padEnd(length) } }
   }
   if (claim.kind !== "voice") return claim

@@ -1,8 +1,13 @@
 /** Envelopes with the agent's real cryptography, and the floor for memos that do not open. */
 import { randomBytes } from "node:crypto"
 import { expect, test } from "vitest"
-import { openReply, sealSummary } from "../../../../node-agent/core/quorum/envelopes.ts"
+import {
+  openReply,
+  sealedMemoCharactersMax,
+  sealSummary,
+} from "../../../../node-agent/core/quorum/envelopes.ts"
 import { isMemoMissing, olderAgents } from "../../../../node-agent/core/quorum/sealing.ts"
+import { encodeMessage, parseMessage, piecesOf } from "../../../../node-agent/core/replicated/messages.ts"
 import { envelopeKeys } from "../../../../node-agent/host/envelope-keys.ts"
 import { documentCharactersMax } from "../../../../protocol/frames/frame.ts"
 import { incarnation, nodeId } from "../../../../protocol/units.ts"
@@ -94,4 +99,13 @@ test.each([
   }
   expect(isMemoMissing(reader, memo)).toBe(isMissing)
   expect(isMemoMissing(node, memo)).toBe(true)
+})
+
+test("[VL4] the witness can store a sealed memo only if the ring can order it", () => {
+  const largest = "x".repeat(sealedMemoCharactersMax)
+  const claims = [largest, `${largest}x`].map((text) => ({ ...posted.claims[0], memo: { base: 4, text } }))
+  const sent = sealSummary(node, keys, { claims } as unknown as Summary) as unknown as typeof posted
+  expect(sent.claims.map(({ memo }) => memo.text.length <= memoBytesMax)).toEqual([true, false])
+  for (const piece of piecesOf("memo", `5 ${largest}`))
+    expect(parseMessage(encodeMessage(piece)).kind).toBe("ok")
 })
