@@ -19,6 +19,7 @@ import { documentAge, isNoted, type Submission, submissionOf } from "../arbiter/
 import { type Arbitration, arbitrate, wantsArbitration } from "../arbiter/arbiter.ts"
 import { arbiterRules, type WitnessConfiguration } from "../arbiter/configuration.ts"
 import { type CopyWatch, copiedNodes, noCopies, quietTime, screen } from "../arbiter/copies.ts"
+import { forceInReply, type TimedForce, timedForce } from "../arbiter/force-age.ts"
 import type { LeaseEntry } from "../arbiter/lease-rules.ts"
 import { type Bindings, identify, withNodelist } from "../arbiter/machines.ts"
 import { configurationInReply, registered } from "../arbiter/registration.ts"
@@ -35,7 +36,7 @@ import { leaseEvents, restoreEvents, rollbackEvents } from "./watch/leases.ts"
 import { withRecovery } from "./watch/services.ts"
 import { checkSilence, emptyWatch, fingerprintOf, noteSummary, type Watch } from "./watch/sites.ts"
 
-export interface WitnessRecord {
+export interface WitnessRecord extends TimedForce {
   /** Incarnation of the witness: random, generated when the cluster is created (W6). */
   readonly witness: string
   readonly leases: Readonly<Record<string, LeaseEntry>>
@@ -50,7 +51,6 @@ export interface WitnessRecord {
   readonly deleted?: DeletedCluster | undefined
   readonly marks?: StoredList | undefined
   readonly orders?: StoredList | undefined
-  readonly forced?: ArbiterState["forced"]
   readonly watch: Watch
   readonly meter: Meter
   /** As the cron trigger last brought it (A20). */
@@ -156,7 +156,7 @@ function decide(
     restore,
     marks,
     orders,
-    forced,
+    ...timedForce(record, forced, now),
     watch,
     meter: noted.meter,
   }
@@ -341,7 +341,7 @@ function outcomeOf(
     quotaPercent: quotaPercent(record.meter),
     configuration: configurationInReply(configuration, summary),
     relays_force: true,
-    ...(record.forced && { forced: record.forced }),
+    ...forceInReply(record, now),
     ...(record.marks && { marks: record.marks.envelopes }),
     ...(record.orders && { orders: record.orders.envelopes }),
     ...(copies.length === 0 ? {} : { copies }),

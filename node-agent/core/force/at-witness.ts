@@ -16,6 +16,7 @@ import { releaseTicket } from "../ticket/ticket-lease.ts"
 import { holdsTicket, ticketOfSitesUntil } from "../ticket/votes.ts"
 import { sharedTickets } from "./end.ts"
 import { onForceOver, outcomeOf, reportOverlap } from "./notices.ts"
+import { reportWritesSince } from "./overlap.ts"
 
 export function forceToPost(node: ServiceState, now: Instant): Pick<Summary, "forced" | "refutes"> {
   const { forced } = node
@@ -45,6 +46,7 @@ export function onReportedForce(step: ServiceStep, { forced: reported }: Reply):
   const since = instant(now - reported.age_ms)
   if (outcomeOf(step, force, since) !== undefined) return postSoon(node)
   noteForcedBy(node, anchor)
+  reportWritesSince(step, force, since)
   if (!isDriving(node)) return
   if (yieldsQuorumLease(node) && node.view?.voice.deadline !== undefined) {
     reportOverlap(step, force, since)

@@ -19,7 +19,7 @@ import { holderHeard } from "../ticket/reports/status.ts"
 import { boundTo, updateTicket } from "../ticket/site-vote.ts"
 import { holdsTicket, isForeignTicket } from "../ticket/votes.ts"
 import { completeIfDue, dropForce, sharedTickets } from "./end.ts"
-import { announceOverlap, raiseOverlap, repeatForceNews, tell } from "./overlap.ts"
+import { announceOverlap, raiseOverlap, repeatForceNews, reportWritesSince, tell } from "./overlap.ts"
 
 type Notice = SiteMessage & { readonly kind: "force" }
 
@@ -79,6 +79,7 @@ export function onNotice(step: ServiceStep, from: NodeId, { force, age }: Notice
     if (past !== undefined) return tell(step, from, { kind: "force-over", ...past })
     if (!mayYield(node, force, since)) return
     reportOverlap(step, force, since)
+    if (force.off.includes(node.self.id)) reportWritesSince(step, force, since)
     obey(step, force, since)
   }
   const { unmet = [] } = node.forced ?? {}

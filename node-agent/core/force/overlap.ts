@@ -3,7 +3,7 @@
  * Nothing here changes a right, so the sender's wall clock is good enough for ages.
  */
 
-import type { NodeId } from "../../../protocol/units.ts"
+import type { Instant, NodeId } from "../../../protocol/units.ts"
 import { forcesQuorum } from "../../../protocol/version.ts"
 import { sendBytes } from "../link/send.ts"
 import { sealTo, versionWith } from "../link/session.ts"
@@ -15,19 +15,30 @@ import { asciiJson } from "../step/json.ts"
 import { report } from "../step/notices.ts"
 import { nameOf, persist, type Step } from "../step/step.ts"
 
-/** Raises the alert once for each force. */
-export function raiseOverlap(step: Step, { id, site, detail }: Overlap): void {
+/** Raises the alert once for each force. Returns whether it is new. */
+export function raiseOverlap(step: Step, { id, site, detail }: Overlap): boolean {
   // The witness accepts no dots in a cause.
   const cause = `force:${id.replaceAll(".", "-")}`
-  if (!step.node.recent.some((event) => event.cause === cause))
-    report(step, "forced-overlap", site, detail, { cause })
+  if (step.node.recent.some((event) => event.cause === cause)) return false
+  report(step, "forced-overlap", site, detail, { cause })
+  return true
 }
 
 export function announceOverlap(step: Step, overlap: Overlap): void {
-  raiseOverlap(step, overlap)
+  if (!raiseOverlap(step, overlap)) return
   const { config, self } = step.node
   const to = config.nodes.map(({ id }) => id).filter((id) => id !== self.id)
   persist(step, { forceNews: { news: overlap, to } })
+}
+
+/** After a restart, only its marks tell a node that it was a primary during the force. */
+export function reportWritesSince(step: Step, { id, site }: Omit<Overlap, "detail">, since: Instant): void {
+  const { self, wall, highWater } = step.node
+  for (const { own } of highWater.values()) {
+    if (own?.nodes[0] !== self.id || own.time > wall || wall - own.time >= step.now - since) continue
+    const detail = `by its clock, ${self.name} acknowledged writes of ${own.service} after quorum was forced`
+    announceOverlap(step, { id, site, detail })
+  }
 }
 
 /** In ms. It needs no wake-up, because heartbeats cause steps. */
@@ -56,7 +67,10 @@ export function onForceNews(
   const { node, now } = step
   const { id, site } = news
   tell(step, from, { kind: "force-news-heard", id })
-  if ("detail" in news) return raiseOverlap(step, news)
+  if ("detail" in news) {
+    raiseOverlap(step, news)
+    return
+  }
   const { pastForce } = node.durable.state
   const hasYielded = node.forced?.force.id === id || (pastForce?.id === id && pastForce.outcome !== "refuted")
   if (hasYielded || node.actedAt === undefined || now - node.actedAt > wall - news.from) return

@@ -20,7 +20,7 @@ test.each([
   { shape: "pair", reach: "all", reboot: "only", database, expected: 0 },
   { shape: "two sites", reach: "witness", reboot: "only", expected: 0 },
 ] as const)("[FQ13] both sides warn of an overlap, and only of one that happened: %j", (emergency) => {
-  const run = new EmergencyRun(emergency)
+  const run = new EmergencyRun({ ...emergency, hasWallClocks: true })
   const { world } = run
   run.fail()
   run.force()
@@ -30,6 +30,18 @@ test.each([
   expect(overlaps(world)).toEqual([emergency.expected, emergency.expected])
   expect([1, 2].flatMap((id) => world.core(id).durable.state.forceNews ?? [])).toEqual([])
   expect(world.log.filter(({ event }) => event === "writes-missing")).toEqual([])
+})
+
+test.each([true, false])("[FQ13] a restarted primary tells by its marks whether it was on: %s", (isFalse) => {
+  const run = new EmergencyRun({ shape: "pair", reach: "all", isFalse, database, hasWallClocks: true })
+  const { world } = run
+  run.fail()
+  run.force()
+  if (isFalse) world.powerOff(1)
+  run.cutOff("nodes")
+  world.start(1)
+  world.run(10_000)
+  expect(overlaps(world)).toEqual(isFalse ? [1, 1] : [0, 0])
 })
 
 test("[FQ10] the survivors' positions are shown before a loss is accepted", () => {

@@ -38,6 +38,8 @@ export interface Emergency {
   /** The others start together, and form a membership before the path to the survivors works. */
   readonly isPathLast?: boolean
   readonly reboot?: "only" | "and-repeat" | undefined
+  /** Otherwise an agent reads the wall clock only at its start. */
+  readonly hasWallClocks?: boolean
   readonly seed?: number
 }
 
@@ -95,7 +97,8 @@ export class EmergencyRun {
     const { shape, database, seed = 1 } = emergency
     // A calm lease would outlast the late path by itself.
     const config = configOf(shapes[shape].layout, emergency.isPathLast ? {} : { timings: calmRing })
-    const world = database ? started(config, { seed, sharesNetwork: true }) : new World(config, { seed })
+    const options = { seed, ...(emergency.hasWallClocks && { healthEvery: 1_000 }) }
+    const world = database ? started(config, { ...options, sharesNetwork: true }) : new World(config, options)
     if (!database) world.start()
     this.world = world
     this.#emergency = emergency

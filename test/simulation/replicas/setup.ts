@@ -13,10 +13,13 @@ export const pairs = { ...singles, layout: "2x2" } as const
 export const threeSites = { ...singles, layout: "3x1" } as const
 
 /** Starts all nodes, with replicas for the service. `sharesNetwork`: a cut also stops replication. */
-export function started(config: ClusterConfig, { seed = 1, sharesNetwork = false } = {}): World {
+export function started(
+  config: ClusterConfig,
+  { seed = 1, sharesNetwork = false, healthEvery = 0 } = {},
+): World {
   // The schedules need a node of another site to leave before its site is silent and the votes expire.
   const services = config.services.map((each) => ({ ...each, patience: millis(1_000) }))
-  const world = new World(replicated({ ...config, services }), { seed })
+  const world = new World(replicated({ ...config, services }), { seed, healthEvery })
   world.replicas.sharesNetwork = sharesNetwork
   world.start()
   return world

@@ -23,6 +23,7 @@ import { documentAge, isNoted, isRolledBack, submissionOf } from "../../../worke
 import { arbitrate } from "../../../worker/arbiter/arbiter.ts"
 import { arbiterRules, type WitnessConfiguration } from "../../../worker/arbiter/configuration.ts"
 import { type CopyWatch, copiedNodes, noCopies, quietTime, screen } from "../../../worker/arbiter/copies.ts"
+import { timedForce } from "../../../worker/arbiter/force-age.ts"
 import { configurationInReply, registered } from "../../../worker/arbiter/registration.ts"
 import { advanceRestore, heldKeepalive, newRestore, type Restore } from "../../../worker/arbiter/restore.ts"
 import { withList } from "../../../worker/arbiter/sealed-lists.ts"
@@ -246,7 +247,8 @@ export class WorldWitness extends SimulatedWitness {
     const [marks, orders] = sealedLists.map((name) =>
       withList(object.state[name], summaries, arbitration, this.clock(), name),
     )
-    const state = { ...arbitration.state, ...(marks && { marks }), ...(orders && { orders }) }
+    const force = timedForce(object.state, arbitration.state.forced, this.now())
+    const state = { ...arbitration.state, ...force, ...(marks && { marks }), ...(orders && { orders }) }
     this.#restore = advanceRestore(this.#restore, arbitration, summaries, this.clock())
     object.state = state.isHeld && this.#restore?.hold === undefined ? { ...state, isHeld: false } : state
     for (const lease of leaseSummaries(state)) {
