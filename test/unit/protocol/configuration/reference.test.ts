@@ -43,7 +43,7 @@ describe("docs/reference/configuration.md", () => {
 
   test("the examples together are one configuration", () => {
     const examples = [...page.matchAll(/^```toml\n(.*?)^```$/gms)].map(([, text]) => text)
-    expect(accepted(parse(plainOfText(examples.join("\n")))).services).toHaveLength(5)
+    expect(accepted(parse(plainOfText(examples.join("\n")))).services).toHaveLength(4)
   })
 })
 
