@@ -77,7 +77,7 @@ function remedyFor({ name: service, down, at_holder }: ServiceEntry, loss: SiteL
     case "not-in-sync":
       // Without a primary no replica can catch up, and the service has its own advice.
       if (down || at_holder?.state === "down") return undefined
-      return `A replica joins the in-sync set after it has kept up for 5 s. If it does not, check the link between the sites, including the service's own port, and read the log on ${nodes.join(" and ")}.`
+      return `A replica joins the in-sync set once it has caught up. If it does not, check the link between the sites, including the service's own port, and read the log on ${nodes.join(" and ")}.`
     case "primary-unheard":
     case "site-unheard":
     case "no-quorum":
