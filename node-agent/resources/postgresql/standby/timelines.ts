@@ -10,7 +10,7 @@ import { compareActivations } from "../../../core/replicated/activation-epoch.ts
 import type { Instance } from "../instance.ts"
 import { editOwned, readOwned, withFile } from "../owner.ts"
 import { readControlFile } from "./control-file.ts"
-import { formatPosition, type Lineage } from "./wal.ts"
+import { formatPosition, historyFile, type Lineage } from "./wal.ts"
 
 interface Entry {
   /**
@@ -71,7 +71,9 @@ export function hasForeignTimeline(instance: Instance, own: Lineage): boolean {
   const isKnown = (entry: Entry): boolean =>
     entry.kind === "promised" ? [last?.timeline, parent?.timeline].includes(entry.timeline) : isOfLast(entry)
   // A standby receives a new timeline without an entry when its primary restarts (SPEC RS32).
-  return entries.length > 0 && !entries.some(isKnown) && wasLastPrimary(instance)
+  return (
+    entries.length > 0 && !entries.some(isKnown) && (wasLastPrimary(instance) || isRestore(instance, own))
+  )
 }
 
 /** Called before each start as a standby, after which `pg_control` no longer shows a primary. */
@@ -86,6 +88,15 @@ export function noteForeignTimeline(instance: Instance): void {
 function wasLastPrimary({ data }: Instance): boolean {
   const { state } = readControlFile(data)
   return (state === "production" || state === "shut-down") && !existsSync(join(data, "backup_label"))
+}
+
+/** The traces of a restore that remain after the data has run as a standby. */
+function isRestore(instance: Instance, own: Lineage): boolean {
+  // These are the settings of a primary that has not followed another, so it cannot have received a timeline.
+  if (instance.settings().complete !== undefined) return true
+  // The last line says why recovery ended. The agent promotes without a recovery target (SPEC PG7).
+  const history = readOwned(join(instance.data, "pg_wal", historyFile(own.at(-1)?.timeline ?? 0))) ?? ""
+  return /\t(before|after|at restore point|reached consistency)\b.*$/.test(history.trimEnd())
 }
 
 /** Notes how far recovery has to get. It is stored, because the agent may be killed before it can check. */
