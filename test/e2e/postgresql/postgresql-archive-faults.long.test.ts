@@ -61,10 +61,12 @@ it("[PG13] a command that refuses a file which the previous primary archived doe
     last = await lab.fill(a2)
     await eventually(() => lab.archived).toContain(last)
   }
-  // The note stays while the file is queued for its second attempt.
-  await eventually(() => noteOf(a2, "archive")).toBe("")
+  // Two outages of the archive would look the same.
+  await eventually(() => noteOf(a2, "archive")).toContain("fault: the WAL archive may have a gap")
   await knowsArchived(a2, last)
   expect(await lab.restoredRows()).toBe(5)
+  await a2.ask("DO $$ BEGIN PERFORM pg_backup_start('test', true); PERFORM pg_backup_stop(false); END $$")
+  await eventually(() => noteOf(a2, "archive")).toBe("")
 })
 
 it("[PG13] a switchover and back archives each file once, and works with archive_library", async () => {

@@ -5,6 +5,9 @@ import { ask } from "./sessions.ts"
 
 /** Time in ms. Each file that is in the archive already takes the archiver 8 s. */
 const limit = 300_000
+/** The archiver needs time for the files of one backup before the next one begins. */
+const backupRounds = 5
+const backup = "DO $$ BEGIN PERFORM pg_backup_start('soak', true); PERFORM pg_backup_stop(false); END $$"
 
 /**
  * Waits until no instance reports a fault, or anything about the archive. Otherwise the next fault could cause
@@ -23,6 +26,9 @@ export async function statusIsClear(scene: Scene): Promise<void> {
         .map(({ text }) => `${node}: ${text}`),
     )
     if (replicas !== undefined && reported.length === 0) return true
+    // As the status advises. The restore at the end shows whether there really is a gap.
+    if (reported.some((text) => text.includes("may have a gap")) && rounds % backupRounds === 0)
+      await ask(await primaryOf(scene), backup).catch(() => undefined)
     // A refused file is settled only after the archive has accepted others, so this adds one at a time.
     // The first one also wakes an archiver that has failed.
     const statement = `SELECT pg_switch_wal() WHERE ${rounds++} = 0

@@ -18,7 +18,7 @@ export interface Mark {
   readonly history: number
   /** The timeline on which this server, as the primary, took over what was not archived. 0 on a standby. */
   readonly inherited: number
-  /** Segments before this one were on no disk when their turn came. 0 after the next base backup. */
+  /** Segments before this one may be missing from the archive. 0 after the next base backup. */
   readonly gap: number
 }
 

@@ -61,7 +61,7 @@ export class PrimaryArchive implements Duty {
     const position = parsePosition(flushed)
     const history = readOwned(join(instance.data, "pg_wal", historyFile(timeline))) ?? ""
     const wal = { timeline, lineage: lineageOf(timeline, position, history), segmentBytes: Number(bytes) }
-    const mark = this.#inherit(wal)
+    let mark = this.#inherit(wal)
     this.#retention.release()
 
     const { changes, trouble } = this.#refusals.judge({
@@ -69,6 +69,11 @@ export class PrimaryArchive implements Duty {
       ready: this.#files.statuses.ready,
       isInherited: (file) => timelineOf(file) < timeline,
     })
+    // Outages of the archive look the same as refusals. The doubt is stored before the file is given up.
+    if ([...changes.values()].includes("done")) {
+      mark = { ...mark, gap: firstSegmentOf(wal) }
+      this.#files.mark = mark
+    }
     for (const [file, status] of changes) {
       this.#files.setStatus(file, status)
       if (status === "done")
@@ -97,8 +102,8 @@ export class PrimaryArchive implements Duty {
 
   /** Once on each timeline: corrects the status files that the server has from its time as a standby. */
   #inherit(wal: Wal): Mark {
-    const { timeline, lineage, segmentBytes } = wal
-    const fork = Math.floor((lineage.at(-1)?.begin ?? 0) / segmentBytes)
+    const { timeline, segmentBytes } = wal
+    const fork = firstSegmentOf(wal)
     const stored = this.#files.mark
     if (stored?.inherited === timeline) return stored
     const { ready, done } = this.#files.statuses
@@ -169,7 +174,7 @@ export class PrimaryArchive implements Duty {
     if (gap > 0)
       return {
         effect: "fault",
-        text: "the WAL archive may have a gap, because this node lacked WAL that an earlier primary had not archived",
+        text: "the WAL archive may have a gap, because WAL of an earlier primary was missing here, or the archiver kept refusing it",
         fix: "take a base backup from the primary",
       }
     const file = pending.toSorted().find((each) => this.#refusals.wasRefused(each))
@@ -177,6 +182,11 @@ export class PrimaryArchive implements Duty {
     const text = `the archiver refuses ${file}, which the previous primary may have archived; it is retried later`
     return { effect: "info", text, fix }
   }
+}
+
+/** The segment in which the current timeline begins. */
+function firstSegmentOf({ lineage, segmentBytes }: Wal): number {
+  return Math.floor((lineage.at(-1)?.begin ?? 0) / segmentBytes)
 }
 
 /** How far the archive is complete if only these files, and the segments from `end` on, are not in it. */
