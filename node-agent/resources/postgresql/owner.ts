@@ -11,15 +11,17 @@ import {
   fchownSync,
   fstatSync,
   fsyncSync,
+  lstatSync,
   openSync,
   readFileSync,
+  readlinkSync,
   renameSync,
   rmSync,
   statSync,
   writeFileSync,
 } from "node:fs"
 import { userInfo } from "node:os"
-import { basename, dirname, join } from "node:path"
+import { basename, dirname, isAbsolute, join } from "node:path"
 import { codeOf } from "../../../protocol/result.ts"
 
 export interface Owner {
@@ -37,8 +39,23 @@ export function ownerOf(directory: string): Owner {
   for (let folder = directory; ; folder = dirname(folder)) {
     const { uid } = statSync(folder, { throwIfNoEntry: false }) ?? {}
     if (uid === undefined) continue
-    return userWhere((_name, id) => (uid === root ? _name === "postgres" : id === uid))
+    const owner = userWhere((name, id) => (uid === root ? name === "postgres" : id === uid))
+    if (owner.name !== "postgres") assertOwnLinks(owner, folder)
+    return owner
   }
+}
+
+/** With a symlink, any user could otherwise choose as whom the agent runs programs. The path must exist. */
+function assertOwnLinks(owner: Owner, path: string): void {
+  if (path === dirname(path)) return
+  assertOwnLinks(owner, dirname(path))
+  const link = path.replace(/\/+$/, "")
+  const found = lstatSync(link)
+  if (!found.isSymbolicLink()) return
+  if (found.uid !== root && found.uid !== owner.user)
+    throw new Error(`the symlink ${path} must belong to root or to ${owner.name}, who owns the data`)
+  const target = readlinkSync(link)
+  assertOwnLinks(owner, isAbsolute(target) ? target : `${dirname(path)}/${target}`)
 }
 
 function userWhere(isMeant: (name: string, id: number) => boolean): Owner {

@@ -1,9 +1,18 @@
 // Data directories whose files are not as the agent left them: copied, restored, or left by a crash.
 
 import { execFileSync } from "node:child_process"
-import { existsSync, readFileSync, writeFileSync } from "node:fs"
+import {
+  chownSync,
+  existsSync,
+  lchownSync,
+  mkdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs"
 import { join } from "node:path"
 import { expect, it } from "vitest"
+import { ownerOf } from "../../../node-agent/resources/postgresql/owner.ts"
 import { signalProcess } from "../../../node-agent/resources/postgresql/server.ts"
 import { rightOf, signal } from "../../support/driver-context.ts"
 import { a1, a2, count, first, formPair, patiently, second, write } from "../../support/postgresql/pair.ts"
@@ -122,4 +131,26 @@ it("the owner's group can read all files of a primary whose data has group acces
   await a2.promote(second)
   expect(execFileSync("find", [a2.data, "-not", "-perm", "-g+r"], { encoding: "utf8" })).toBe("")
   expect(existsSync(join(a2.data, "quorumbeat.pgpass"))).toBe(false)
+})
+
+it("a new copy has the group access of its primary", async () => {
+  execFileSync("chmod", ["--recursive", "g+rX", a1.data])
+  await formPair()
+  const closed = execFileSync("find", [a2.data, "-not", "-perm", "-g+r"], { encoding: "utf8" })
+  expect(closed).toBe(`${a2.data}/quorumbeat.pgpass\n`)
+})
+
+it("a user's symlink does not make the agent run programs as another user", () => {
+  const [target = "", link = "", outer = ""] = ["target", "link", "outer"].map((name) => `${a2.data}.${name}`)
+  mkdirSync(target)
+  chownSync(target, 65_534, 65_534)
+  symlinkSync(target, link)
+  symlinkSync(link, outer)
+  expect(ownerOf(outer).name).toBe("nobody")
+  const { user, group } = ownerOf(a1.data)
+  lchownSync(link, user, group)
+  for (const path of [link, outer, join(outer, "missing")])
+    expect(() => ownerOf(path)).toThrow(`the symlink ${link} must belong to root or to nobody`)
+  chownSync(target, user, group)
+  expect(ownerOf(outer).user).toBe(user)
 })

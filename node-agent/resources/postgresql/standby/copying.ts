@@ -123,10 +123,12 @@ async function takeBackup(
   if (readControlFile(copy).system !== facts.system || forkOf(lineage, facts.lineage) < endOf(facts.lineage))
     throw new Error("the copy lacks WAL that the primary had before it")
   // The symlinks get their final targets. PostgreSQL accepts only two modes of a data directory.
+  // pg_basebackup gives the primary's group access only to the directories that it creates.
   const script = `{ [ "$(stat -Lc %a "$2")" = 750 ] || chmod 0700 "$2"; } && cd "$1" && touch standby.signal &&
+    share() { [ "$(stat -c %a global)" != 750 ] || chmod g+rX "$@"; } && share "$2" standby.signal &&
     for link in pg_wal pg_tblspc/*; do
       target=$(readlink "$link") || continue
-      ln -sfn "\${target%${incomingIn("/")}}" "$link" || exit
+      ln -sfn "\${target%${incomingIn("/")}}" "$link" && share "$link" || exit
     done && sync . pg_tblspc`
   await work.script("completing the copy", instance.owner, script, [copy, instance.data], signal)
 }
