@@ -114,7 +114,7 @@ function siteFaults(
     version === own
       ? {
           text: `site ${name} has a different configuration than ${from.site}, with the same version ${own}`,
-          fix: "Copy the right cluster.toml to the nodes of the other site, and restart their agents.",
+          ...remedy`If each site has accepted a change of its own, give the right file version ${String(own + 1)}, and apply it at the site that has it: ${command("quorumbeat config apply FILE")}. If a file was edited by hand, copy the right one to the nodes of the other site, and restart their agents.`,
         }
       : {
           text: `site ${name} has configuration version ${version}, and ${from.site} has version ${own}`,

@@ -76,6 +76,8 @@ export function stateLines(copies: readonly NodeCopy[], released: Released | und
   const kept = own?.role === "writable" ? own.id : undefined
   const stateOf = ({ node, copy }: NodeCopy): string => {
     if (node === released?.primary) {
+      // Its agent has restarted between the release and the removal.
+      if (copy?.role === "standby") return `the last primary, but a read-only standby again. ${byHand}`
       const writes = released.covers === undefined ? ", but it may lack writes" : " with all writes"
       return `stopped, and now an ordinary writable server${writes}. ${released.advice}`
     }

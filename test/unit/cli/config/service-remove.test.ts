@@ -39,3 +39,10 @@ it.each([
   ] as const
   expect(stateLines(copies, { primary: "a1", advice: "", covers })[1]?.includes("Delete")).toBe(isAdvised)
 })
+
+it("service remove says so if a restarted agent has made the last primary a standby again", () => {
+  const copies = ["a1", "a2"].map((node) => ({ node, copy: standby }))
+  const [own, other] = stateLines(copies, { primary: "a1", advice: "Start it.", covers: ["a1", "a2"] })
+  expect(own).toMatch(/standby again.*Leave the cluster/)
+  expect(other).not.toContain("Delete")
+})
