@@ -25,7 +25,7 @@ import { type Context, Hono } from "hono"
 import type { RouterRoute } from "hono/types"
 import { exposition, expositionType } from "../protocol/exposition.ts"
 import { err, ok, type Result } from "../protocol/result.ts"
-import { passHeader } from "../protocol/witness/place.ts"
+import { ownHostHeader, passHeader } from "../protocol/witness/place.ts"
 import { documentsPerPostMax, encodePostReplies, parsePost } from "../protocol/witness/summaries.ts"
 import { parseConfiguration } from "./arbiter/configuration.ts"
 import { ClusterWitness } from "./cluster/cluster.ts"
@@ -35,6 +35,7 @@ import { readClock } from "./common/clock.ts"
 import type { Environment } from "./common/environment.ts"
 import type { RequestReason } from "./common/errors.ts"
 import { describePlace } from "./common/place.ts"
+import { planOf } from "./common/plan.ts"
 import { exceededLimit } from "./common/quota-error.ts"
 import { reaches, type Scope } from "./common/scopes.ts"
 import { json, refusal } from "./http/answers.ts"
@@ -74,6 +75,10 @@ const app = new Hono<Variables>()
 const requests = new RateLimiter()
 
 app.use(async (context, next) => (URL.canParse(context.req.url) ? next() : refusal("url-malformed")))
+app.use("/v1/*", async (context, next) => {
+  await next()
+  if (planOf(context.env) === "none") context.header(ownHostHeader, "own")
+})
 app.use(allowOrigins, limitBody)
 
 app.get("/v1/health", (context) => context.json({ status: "ok" }))

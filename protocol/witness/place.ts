@@ -28,3 +28,6 @@ export function isJurisdiction(text: string): text is Jurisdiction {
 
 /** The HTTP header in which a node gets its pass, and sends it back with each post (SPEC W28). */
 export const passHeader = "witness-pass"
+
+/** Marks the answers of a self-hosted witness, which look like a Worker's behind Cloudflare Tunnel. */
+export const ownHostHeader = "witness-host"

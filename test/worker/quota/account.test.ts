@@ -93,6 +93,7 @@ describe("[A5] the account's quota", () => {
       expect((await keepalive(cluster, 1)).interval).toBe(2_000)
       expect(await warningsOf(cluster)).toEqual([])
       expect(await usage()).toEqual({ plan })
+      expect((await send("/v1/health")).headers.has("witness-host")).toBe(plan === "none")
     },
   )
 

@@ -12,6 +12,7 @@ import { parseJsonAs } from "../../../../protocol/json.ts"
 import { oneLine } from "../../../../protocol/printable.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import { type AdjustedInstant, after, type Millis } from "../../../../protocol/units.ts"
+import { ownHostHeader } from "../../../../protocol/witness/place.ts"
 import {
   encodePost,
   parsePostReplies,
@@ -85,7 +86,7 @@ export class WitnessClient {
   #watch: UplinkWatch | undefined
   readonly #log: Log
   #posts = 0
-  /** The last answer came through Cloudflare, from the witness and not from the edge or a tunnel. */
+  /** The last answer came from a Worker at Cloudflare, and not from the edge or through a tunnel. */
   #isAtCloudflare = false
   /** Why the edge refused the last post, if it did. */
   #edgeFault: EdgeFault | undefined
@@ -168,14 +169,23 @@ export class WitnessClient {
 
   /**
    * Tests the path without a post. A tunnel or reverse proxy accepts connections even if nothing is behind
-   * it, so only an answer proves the path. At Cloudflare a request would cost quota, and TLS is proof enough.
+   * it, so only an answer proves the path. A request to a Worker costs quota, so Cloudflare itself is asked.
    */
   async checkPath(timeout: Millis): Promise<WitnessFault | undefined> {
     const url = this.#url
     if (url === undefined) return this.#unable
-    if (url.protocol === "https:" && this.#isAtCloudflare) return await this.#http.connect(url, timeout)
-    const question = { method: "GET", url: new URL("../../health", url).href, headers: {}, body: "" }
-    const answer = await this.#http.ask(question, after(monotonicNow(), timeout))
+    const deadline = after(monotonicNow(), timeout)
+    const get = (path: string) =>
+      this.#http.ask({ method: "GET", url: new URL(path, url).href, headers: {}, body: "" }, deadline)
+    if (url.protocol === "https:" && this.#isAtCloudflare) {
+      const fault = await this.#http.connect(url, timeout)
+      if (fault !== undefined) return fault
+      // The handshake may have ended at a proxy. Cloudflare's edge answers this path without the Worker.
+      const traced = await get("/cdn-cgi/trace")
+      if (traced.kind === "error") return traced.error
+      if (traced.value.headers["cf-ray"] !== undefined) return undefined
+    }
+    const answer = await get("../../health")
     if (answer.kind === "error") return answer.error
     this.#noteHost(answer.value)
     // The quota covers all routes, but the edge's rules may let only the posts pass.
@@ -188,7 +198,8 @@ export class WitnessClient {
   #noteHost(answer: HttpAnswer): void {
     const isServed =
       answer.status < 500 ? edgeFault(answer) === undefined : refusalIn(answer.body) !== undefined
-    this.#isAtCloudflare = isServed && answer.headers["cf-ray"] !== undefined
+    this.#isAtCloudflare =
+      isServed && answer.headers["cf-ray"] !== undefined && answer.headers[ownHostHeader] === undefined
   }
 
   /** Emits its outcome, at the latest at the instant `timeout`. */

@@ -271,17 +271,33 @@ describe("[W17] the check of the path", () => {
 
   it.each([
     [1, { "cf-ray": "8a1b2c3d4e5f6789-FRA" }],
+    [3, { "cf-ray": "8a1b2c3d4e5f6789-FRA", "witness-host": "own" }],
     [3, {}],
-  ])("makes %i requests in three checks if answers have the headers %j", async (expected, headers) => {
+  ])(
+    "calls the Worker %i times in three checks if answers have the headers %j",
+    async (expected, headers) => {
+      const authority = new Authority(temporaryDirectory())
+      let requests = 0
+      const server = createHttpsServer(authority.issue("localhost"), ({ url }, response) => {
+        if (url !== "/cdn-cgi/trace") requests += 1
+        response.writeHead(200, headers).end()
+      })
+      const { client } = clientFor(`https://localhost:${await listenOn(server)}`, authority.file)
+      for (let check = 0; check < 3; check += 1) expect(await client.checkPath(timeout)).toBeUndefined()
+      expect(requests).toBe(expected)
+    },
+  )
+
+  it("notices that a proxy which ends TLS has lost Cloudflare", async () => {
     const authority = new Authority(temporaryDirectory())
-    let requests = 0
+    let isCut = false
     const server = createHttpsServer(authority.issue("localhost"), (_, response) => {
-      requests += 1
-      response.writeHead(200, headers).end()
+      response.writeHead(isCut ? 502 : 200, isCut ? {} : { "cf-ray": "8a1b2c3d4e5f6789-FRA" }).end()
     })
     const { client } = clientFor(`https://localhost:${await listenOn(server)}`, authority.file)
-    for (let check = 0; check < 3; check += 1) expect(await client.checkPath(timeout)).toBeUndefined()
-    expect(requests).toBe(expected)
+    expect(await client.checkPath(timeout)).toBeUndefined()
+    isCut = true
+    expect(await client.checkPath(timeout)).toBe("http-502")
   })
 })
 
