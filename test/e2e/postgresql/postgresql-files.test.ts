@@ -54,8 +54,11 @@ it("[PG12] an earlier postgresql.auto.conf of the agent is noticed and repaired"
   writeFileSync(settingsOf(a1), alone)
   await a1.ask("SELECT pg_reload_conf()")
   await expect.poll(awaited, patiently).not.toBe(waitsForA2)
+  // Otherwise the repair, and with it the note, may end during the check.
+  signalProcess(a2.data, "walreceiver", "SIGSTOP")
   await a1.resource.monitor()
   expect(a1.resource.notes()).toContainEqual(expect.objectContaining({ effect: "unsafe" }))
+  signalProcess(a2.data, "walreceiver", "SIGCONT")
   await expect.poll(awaited, patiently).toBe(waitsForA2)
 })
 
