@@ -85,7 +85,7 @@ it("at most ten commands and two pasted values lead to nginx at the virtual IP",
 })
 
 it("the first tutorial adds alerts, and its checks and rehearsal pass", async () => {
-  expect(await step("3. Check the fencing")).toContain("gate")
+  expect(await step("3. Check the fencing")).toContain("grade gate")
   witness.write("/etc/default/quorumbeat-witness", "QUORUMBEAT_WITNESS_OPTIONS=--allow-private-receivers\n")
   await witness.must("systemctl restart quorumbeat-witness")
   await a1.until("quorumbeat alerts list")
@@ -124,7 +124,9 @@ it("the PostgreSQL tutorial leads to a database that survives a power cut", asyn
   await run(blocks.slice(0, 2))
   await a1.must(`${blocks[2]?.text.trim()} --yes`)
   await healthy()
-  expect(await run(blocks.slice(3))).toMatch(/ 42\n.*DROP TABLE/s)
+  await run(blocks.slice(3, 4))
+  await a2.until("quorumbeat status | grep -E '^accounts +running +a2 '")
+  expect(await run(blocks.slice(4))).toMatch(/ 42\n.*DROP TABLE/s)
   await healthy()
   await a2.must(`su - postgres -c "psql -c 'CREATE TABLE kept AS SELECT 1'"`)
   await a2.cutPower()
