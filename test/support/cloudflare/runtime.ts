@@ -25,10 +25,12 @@ const quote = JSON.stringify
 
 export class Runtime {
   readonly #folder: string
+  readonly #reachable: readonly string[]
   #running: { readonly process: ChildProcess; readonly port: Promise<number> } | undefined
 
-  /** The objects' storage is in `folder`, and outlasts uploads. */
-  constructor(folder: string) {
+  /** The objects' storage is in `folder`, and outlasts uploads. The Worker can connect only to `reachable`. */
+  constructor(folder: string, reachable: readonly string[] = []) {
+    this.#reachable = reachable
     this.#folder = folder
   }
 
@@ -37,7 +39,7 @@ export class Runtime {
     if (this.#running !== undefined) return this.#running.port
     mkdirSync(join(this.#folder, "objects"), { recursive: true })
     writeFileSync(join(this.#folder, "main.js"), upload.code)
-    writeFileSync(join(this.#folder, "workerd.capnp"), configuration(upload))
+    writeFileSync(join(this.#folder, "workerd.capnp"), configuration(upload, this.#reachable))
     const process = spawn(workerd, ["serve", "workerd.capnp", "--control-fd=3"], {
       cwd: this.#folder,
       stdio: ["ignore", "inherit", "inherit", "pipe"],
@@ -57,7 +59,10 @@ export class Runtime {
   }
 }
 
-function configuration({ compatibilityDate, compatibilityFlags, bindings }: Upload): string {
+function configuration(
+  { compatibilityDate, compatibilityFlags, bindings }: Upload,
+  reachable: readonly string[],
+): string {
   const classes = bindings.flatMap(({ class_name }) => class_name ?? [])
   const bound = bindings.flatMap(({ name, text, class_name }) => {
     if (class_name !== undefined)
@@ -76,7 +81,7 @@ const config :Workerd.Config = (
       bindings = [${bound}],
     )),
     (name = "disk", disk = (path = "objects", writable = true)),
-    (name = "internet", network = (allow = [])),
+    (name = "internet", network = (allow = ${quote(reachable)})),
   ],
   sockets = [(name = "http", address = "127.0.0.1:0", http = (), service = "main")],
 );

@@ -14,6 +14,7 @@ import { action } from "../../command-line/description.ts"
 import { noteChange, noteFields } from "../../command-line/outcome.ts"
 import { isOperator, isSameUrl, readSaved, saveWitness } from "../saved.ts"
 import { bindingOf, ensureSubdomain, variableOf } from "./account.ts"
+import { checkAction } from "./check.ts"
 import { apiBase, Cloudflare } from "./cloudflare.ts"
 import { type Deployment, openDeployments } from "./deployment.ts"
 import { planSecrets, readGiven, type SecretsPlan } from "./secrets.ts"
@@ -32,6 +33,7 @@ After an interruption, run it again.`,
   examples: ["witness deploy", "witness deploy --domain witness.example.com --set JURISDICTION=eu"],
   exitStatus: "0 the witness answers; 1 failed, with the reason; 2 usage error.",
   run: ({ values }) => deploy(values),
+  actions: { check: checkAction },
 })
 
 async function deploy(values: DeployValues): Promise<number> {
@@ -82,6 +84,7 @@ async function deploy(values: DeployValues): Promise<number> {
   const deadline = performance.now() + values.timeout * 1_000
   const publicKey = await until(deadline, () => askForKey(url, plan))
   print(`the witness answers, with the public key ${publicKey}`)
+  print("to check it from end to end, run `quorumbeat witness deploy check`")
   // Each run uploads a new version of the Worker.
   noteChange()
   noteFields({ url, public_key: publicKey, created: worker === undefined })
