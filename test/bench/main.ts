@@ -6,56 +6,12 @@
 import { parseArgs } from "node:util"
 import { reasonOf } from "../../protocol/result.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
-import { clients } from "./clients.ts"
-import { bursts } from "./failover/bursts.ts"
-import { pairBursts } from "./failover/pair-bursts.ts"
-import { failover } from "./failover/section.ts"
-import { idle } from "./idle.ts"
-import { largestFile } from "./largest-file.ts"
 import { describeMachine } from "./machine.ts"
-import { many } from "./many.ts"
 import { countOption, helpOf, type Option } from "./options.ts"
-import { postgresql } from "./postgresql/section.ts"
-import { qnetd } from "./qnetd.ts"
-import { lossy } from "./ring/lossy.ts"
-import { ringSections } from "./ring/sections.ts"
 import type { Section } from "./section.ts"
-import { metro } from "./sites.ts"
-import { status } from "./status.ts"
+import { headline, sections } from "./sections.ts"
 import { type Figure, summaryTable } from "./summary.ts"
-import { switchover } from "./switchover.ts"
-import { alertsSection } from "./witness/alerts.ts"
-import { witnessLoad } from "./witness/load.ts"
 
-/** What runs if no section is named. */
-const headline: readonly Section[] = [
-  // A virtual IP
-  failover,
-  switchover,
-  many,
-
-  // Cost
-  idle,
-
-  // Two sites
-  metro,
-
-  // Commands
-  status,
-]
-const sections: readonly Section[] = [
-  ...headline,
-  bursts,
-  clients,
-  witnessLoad,
-  alertsSection,
-  qnetd,
-  pairBursts,
-  postgresql,
-  ...ringSections,
-  lossy,
-  largestFile,
-]
 const repeatsDefault = 30
 
 const commonOptions: Readonly<Record<string, Option>> = {
@@ -65,8 +21,8 @@ const commonOptions: Readonly<Record<string, Option>> = {
 }
 
 const helpOfSection = ({ name, title, options = {} }: Section): readonly string[] => [
-  `  ${name.padEnd(12)}${title}`,
-  ...helpOf(options, " ".repeat(14)),
+  `  ${name.padEnd(21)}${title}`,
+  ...helpOf(options, " ".repeat(23)),
 ]
 
 const usage = [
@@ -107,7 +63,10 @@ function parseChoice(): Choice {
   const optionsOf = (some: readonly Section[]) =>
     [commonOptions, ...some.map(({ options = {} }) => options)].flatMap((each) => Object.entries(each))
   const types = optionsOf(sections).map(([name, { value }]) => {
-    return [name, { type: value === undefined ? "boolean" : "string" }] as const
+    return [
+      name,
+      { type: value === undefined ? "boolean" : "string", ...(name === "help" && { short: "h" }) },
+    ] as const
   })
   const { values, positionals } = parseArgs({ allowPositionals: true, options: Object.fromEntries(types) })
   const unknown = positionals.find((name) => !sections.some((section) => section.name === name))

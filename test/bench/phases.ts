@@ -10,6 +10,14 @@ export interface PhaseTimes {
   readonly write: number
 }
 
+export const phaseTitles = {
+  gather: "noticed",
+  view: "new membership",
+  voice: "quorum",
+  start: "start ordered",
+  write: "first answer",
+} as const
+
 interface TraceLine {
   readonly t_ns: string
   readonly effects?: readonly { readonly kind: string; readonly event?: string }[]

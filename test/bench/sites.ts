@@ -61,6 +61,27 @@ export const metro: Section = {
   },
 }
 
+const planOfInit = { ...plan, timings: timingsOfNewClusters }
+
+export const siteLoss: Section = {
+  name: "site-loss",
+  title: "2 + 2 nodes, timings of init: kill -9 of the holder's whole site until active at the other",
+  repeats: 5,
+  measure: (bench) =>
+    withCluster(bench, planOfInit, async (cluster) => {
+      bench.say(`  total  ${formatStatistics(statisticsOf(await loseSites(cluster, bench.repeats)))}`)
+    }),
+}
+
+export const witnessOutages: readonly Section[] = Object.entries({ "wan-cut": 30, "witness-restart": 5 }).map(
+  ([name, seconds]) => ({
+    name,
+    title: `2 + 2 nodes: longest gap in the writes when the WAN is cut, and the witness later fails for ${seconds} s`,
+    repeats: 5,
+    measure: (bench) => withCluster(bench, planOfInit, (cluster) => loseWitness(bench, cluster, seconds)),
+  }),
+)
+
 async function openWan({ network }: Cluster): Promise<void> {
   await network.setDirection("north", "south", "open", wanRoundTrip / 2)
   await network.setDirection("south", "north", "open", wanRoundTrip / 2)
@@ -71,7 +92,7 @@ async function settled(cluster: Cluster, offset: number): Promise<void> {
   await openWan(cluster)
   await cluster.whole(formationLimit)
   await waitFor(
-    { what: "the witness's vote is idle", limit: formationLimit, interval: 100 },
+    { what: "the witness's vote is idle", limit: 2 * timingsOfNewClusters.voice_ttl_ms, interval: 100 },
     async () => (await cluster.voteRests()) || undefined,
   )
   await sleep(offset)
@@ -113,4 +134,29 @@ async function cutWan({ say, summarize, repeats }: Bench, cluster: Cluster): Pro
   say(`  WAN cut, metro, longest gap  ${formatStatistics(statistics)}`)
   say(verdictLine(`no pause with answers of ${slowAnswer} ms`, isKept && statistics.max < gapGoal))
   summarize({ what: "WAN cut, slow witness, longest gap in writes", value: statistics.max, unit: "ms" })
+}
+
+async function loseWitness({ say, repeats }: Bench, cluster: Cluster, seconds: number): Promise<void> {
+  const { epoch } = await cluster.active(formationLimit)
+  const cuts: number[] = []
+  const outages: number[] = []
+  for (let repeat = 0; repeat < repeats; repeat++) {
+    await settled(cluster, 130 * repeat)
+    const cut = now()
+    await cluster.network.setWan("cut")
+    // Before that, the vote is brief and does not outlast such an outage (SPEC W31).
+    await sleep(timingsOfNewClusters.voice_ttl_ms + 5_000)
+    const down = now()
+    cuts.push(cluster.ledger.longestGap(cut, down))
+    await cluster.witness.kill()
+    await sleep(seconds * 1_000)
+    await cluster.witness.start()
+    await sleep(5_000)
+    outages.push(cluster.ledger.longestGap(down, now()))
+  }
+  const isKept = (await cluster.active(formationLimit)).epoch === epoch
+  say(`  WAN cut       ${formatStatistics(statisticsOf(cuts))}`)
+  say(`  witness down  ${formatStatistics(statisticsOf(outages))}`)
+  say(verdictLine("no gap as long as a lease", Math.max(...cuts, ...outages) < profiles.industrial.lease))
+  say(verdictLine("no new epoch", isKept))
 }

@@ -12,7 +12,7 @@ export type Fault = "link-down" | "kill" | "stop"
 
 const signals = { "link-down": undefined, kill: "SIGKILL", stop: "SIGSTOP" } as const
 /** Fractions of the golden ratio fall evenly into every interval. */
-const goldenRatio = 0.618_033_988_75
+export const goldenRatio = 0.618_033_988_75
 
 export class Faults {
   readonly #stage: Stage

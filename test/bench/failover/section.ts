@@ -11,6 +11,7 @@ import { isOnPath, mayCreateNamespaces } from "../../support/needs.ts"
 import { Stage } from "../../support/virtual-ips/stage.ts"
 import { listOption } from "../options.ts"
 import { whySkipped } from "../peers.ts"
+import { phaseTitles } from "../phases.ts"
 import type { Bench, Section } from "../section.ts"
 import { formatStatistics, statisticsOf } from "../statistics.ts"
 import { Faults } from "./faults.ts"
@@ -140,14 +141,6 @@ async function measureOne(bench: Bench, system: System): Promise<Results> {
     await stage.machines.remove()
   }
 }
-
-const phaseTitles = {
-  gather: "noticed",
-  view: "new membership",
-  voice: "quorum",
-  start: "start ordered",
-  write: "first answer",
-} as const
 
 function report({ say }: Bench, kind: Case, trials: readonly Trial[]): void {
   const line = (title: string, values: readonly number[]): void =>

@@ -9,6 +9,7 @@ import { kinds } from "../../../node-agent/resources/kinds.ts"
 import { fileOf } from "../../../protocol/configuration/keys.ts"
 import { describeTables } from "../../../protocol/configuration/lookup.ts"
 import { catalogue } from "../../../protocol/events/catalogue.ts"
+import { sections } from "../../bench/sections.ts"
 
 const commands = await loadCommands()
 const root = join(import.meta.dirname, "../../..")
@@ -23,6 +24,7 @@ it.each(["0.1.0", "0.2.0", "0.3.0"])("each name in the interface of %s is still 
       ...Object.keys(optionsBelow(command)).map((flag) => `flag ${name} --${flag}`),
     ]),
     ...Object.keys(scripts).map((name) => `script ${name}`),
+    ...sections.map(({ name }) => `bench ${name}`),
     ...Object.entries(paths).flatMap(([path, methods]) =>
       Object.keys(methods).map((method) => `route ${method.toUpperCase()} ${path}`),
     ),
