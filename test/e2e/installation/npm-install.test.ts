@@ -1,7 +1,6 @@
 // The ways to install Quorumbeat with npm, with the Node and npm of this machine, which may be older than the one that the
 // program needs. npm takes all packages from its cache, because tests have no network.
 
-import { execFileSync } from "node:child_process"
 import {
   cpSync,
   existsSync,
@@ -18,6 +17,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import packageJson from "../../../package.json" with { type: "json" }
 import { Child, run } from "../../support/cluster/child.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
+import { offlineShell as sh } from "../../support/runner/npm-cache.ts"
 
 const root = resolve(import.meta.dirname, "../../..")
 const timeout = { timeout: 300_000 }
@@ -26,27 +26,6 @@ const repository = join(workplace, "repository")
 /** The same without the packages of development, which npm would install before it packs the program. */
 const lean = join(workplace, "lean")
 const folder = (name: string): string => join(workplace, name)
-
-/** As an operator's shell has it: without the Node that `npm run` and `npx` put first. */
-const path = (process.env.PATH ?? "")
-  .split(":")
-  .filter((each) => !each.includes("node_modules") && !each.includes("node-gyp-bin"))
-  .join(":")
-const settings = Object.keys(process.env).filter((name) => /^npm_|^NODE_/.test(name))
-const environment = {
-  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !settings.includes(name))),
-  PATH: path,
-  npm_config_offline: "true",
-}
-
-function sh(command: string, directory: string): string {
-  return execFileSync("sh", ["-ec", command], {
-    cwd: directory,
-    env: environment,
-    encoding: "utf8",
-    stdio: ["ignore", "pipe", "pipe"],
-  }).trim()
-}
 
 /** Git compresses nothing when npm clones the repository. */
 const copyQuickly = "git config core.compression 0 && git config pack.window 0"

@@ -2,7 +2,7 @@
  * npm's cache, from which a test installs the program, because tests have no network. After `npm ci` the cache has the files of
  * all packages, but not the registry's metadata, which npm needs where there is no lock file.
  */
-import { spawnSync } from "node:child_process"
+import { execFileSync, spawnSync } from "node:child_process"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -38,4 +38,25 @@ function resolveDependencies(option: string): boolean {
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
+}
+
+/** As an operator's shell has it: without the Node that `npm run` and `npx` put first. */
+const path = (process.env.PATH ?? "")
+  .split(":")
+  .filter((each) => !each.includes("node_modules") && !each.includes("node-gyp-bin"))
+  .join(":")
+const settings = Object.keys(process.env).filter((name) => /^npm_|^NODE_/.test(name))
+const environment = {
+  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !settings.includes(name))),
+  PATH: path,
+  npm_config_offline: "true",
+}
+
+export function offlineShell(command: string, directory: string): string {
+  return execFileSync("sh", ["-ec", command], {
+    cwd: directory,
+    env: environment,
+    encoding: "utf8",
+    stdio: ["ignore", "pipe", "pipe"],
+  }).trim()
 }
