@@ -1,7 +1,7 @@
 /** A node that only posts: signed summaries to a real witness, with no agent behind them. */
 import { Pool } from "undici"
-import { Documents } from "../../../node-agent/host/control/witness/documents.ts"
 import { type NodeKey, readNodeKey } from "../../../node-agent/host/files/key.ts"
+import { Documents } from "../../../node-agent/host/witness/documents.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { epoch, incarnation, ticketName } from "../../../protocol/units.ts"

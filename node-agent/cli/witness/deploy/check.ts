@@ -1,5 +1,6 @@
 /** `quorumbeat witness deploy check`: checks a running witness, and prints a report. */
 import packageJson from "../../../../package.json" with { type: "json" }
+import { wallNow } from "../../../host/kernel/clock.ts"
 import { checkWitness, overallResult, throwAwayName } from "../../../host/witness/check/check.ts"
 import { exitStatus, usageFailure } from "../../../processes/output.ts"
 import { action } from "../../command-line/description.ts"
@@ -34,7 +35,7 @@ half a minute, and needs the operator credential. The report has neither secrets
     return uninterrupted(async (signal) => {
       process.stderr.write(`checking with the throw-away cluster ${cluster}\n`)
       const steps = await checkWitness(api, { webhook, timeout: timeout * 1_000, signal })
-      const [{ version }, at, result] = [packageJson, new Date().toISOString(), overallResult(steps)]
+      const [{ version }, at, result] = [packageJson, new Date(wallNow()).toISOString(), overallResult(steps)]
       show({ version, at, cluster, result, steps }, () => [
         `Witness check by Quorumbeat ${version} (Node ${process.versions.node}, ${process.arch}) at ${at}`,
         ...steps.map((step) => `${step.result.padEnd(9)}${step.id.padEnd(11)}${step.found}`),

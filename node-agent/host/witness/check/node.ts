@@ -9,9 +9,9 @@ import {
   type Reply,
   type Summary,
 } from "../../../../protocol/witness/summaries.ts"
-import { Documents } from "../../control/witness/documents.ts"
 import type { NodeKey } from "../../files/key.ts"
 import { callWitness, type WitnessApi } from "../api.ts"
+import { Documents } from "../documents.ts"
 
 export const leaseTtl = millis(2_000)
 /** The shortest that a witness accepts. Its alarm fires after twice this time. */

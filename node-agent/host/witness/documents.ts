@@ -3,9 +3,9 @@
  * the configured witness signed it for this cluster as the answer to one of this node's own summaries.
  */
 import { CompactSign, compactVerify, errors, importJWK } from "jose"
-import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
-import { err, ok, type Result } from "../../../../protocol/result.ts"
-import type { ClaimId } from "../../../../protocol/witness/lease.ts"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { err, ok, type Result } from "../../../protocol/result.ts"
+import type { ClaimId } from "../../../protocol/witness/lease.ts"
 import {
   encodeSummary,
   nodeKeyId,
@@ -16,8 +16,8 @@ import {
   signatureAlgorithm,
   summaryType,
   witnessKeyId,
-} from "../../../../protocol/witness/summaries.ts"
-import type { NodeKey } from "../../files/key.ts"
+} from "../../../protocol/witness/summaries.ts"
+import type { NodeKey } from "../files/key.ts"
 
 /** Why a reply is rejected. Each reason appears as a word in logs and status. */
 export type ReplyFault =
