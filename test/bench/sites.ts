@@ -151,6 +151,7 @@ async function loseWitness({ say, repeats }: Bench, cluster: Cluster, seconds: n
     await cluster.witness.kill()
     await sleep(seconds * 1_000)
     await cluster.witness.start()
+    say(`  with its start, the witness was down for ${Math.round(now() - down)} ms`)
     await sleep(5_000)
     outages.push(cluster.ledger.longestGap(down, now()))
   }
