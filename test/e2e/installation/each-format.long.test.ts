@@ -34,7 +34,7 @@ const formats: Readonly<Record<string, Format>> = {
   },
   async archive(workplace) {
     const file = await built(workplace, buildArchive, `quorumbeat-${version}-linux-${process.arch}.tar.gz`)
-    return `tar -C /usr/local -xzf ${file}; systemctl enable quorumbeat`
+    return `mkdir -p /usr/local; tar -C /usr/local -xzf ${file}; systemctl enable quorumbeat`
   },
   "npm file": (workplace) => withNpm(workplace, `"./$(npm pack --silent git+file://${root})"`),
   "git URL": (workplace) => withNpm(workplace, `git+file://${root}`),
