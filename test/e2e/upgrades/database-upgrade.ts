@@ -4,7 +4,7 @@
  * has every acknowledged write, and that no two servers acknowledged writes at the same time.
  */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { expect, onTestFinished } from "vitest"
@@ -49,6 +49,9 @@ export async function startReleased(release: string, nodesPerSite: number): Prom
   const folder = join(disks, "machines")
   const machines = new Machines({ ...twoSites(nodesPerSite), folder, disks: databaseDisks(500) })
   onTestFinished(async ({ task }) => {
+    if (task.result?.state === "fail")
+      for (const machine of machines.nodes)
+        cpSync(machine.folder("log"), join(directory, machine.name, "postgresql"), { recursive: true })
     await machines.remove()
     rmSync(disks, { recursive: true, force: true })
     if (task.result?.state === "fail") process.stdout.write(`the logs are in ${directory}\n`)
@@ -62,7 +65,12 @@ export async function startReleased(release: string, nodesPerSite: number): Prom
     if (task.result?.state === "fail") process.stdout.write(`${await lastWords(database.cluster.agents)}\n`)
     await database.cluster.end()
   })
-  database.cluster.startAgents()
+  // If the witness answers late, the empty site can win the first ticket, and it would have to be moved.
+  for (const agent of database.cluster.agents) if (agent.node.site === "a") agent.start()
+  await waitFor({ what: "site a holds the ticket", limit, interval: 200 }, async () =>
+    (await database.agent("a1").status())?.status.rights.mandates.find(({ held }) => held),
+  )
+  for (const agent of database.cluster.agents) if (agent.node.site === "b") agent.start()
   const session = connect(machines.of(await database.inSync(limit)).folder("sockets"), port)
   await session.query("CREATE TABLE written (number int)")
   session.close()
