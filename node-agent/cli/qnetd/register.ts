@@ -2,7 +2,7 @@
 import { witnessUrl } from "../../../protocol/configuration/values.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import type { WitnessApi } from "../../host/witness/api.ts"
-import { exitStatus, failure, print, succeeded, usageFailure, valid } from "../../processes/output.ts"
+import { exitStatus, failure, print, succeeded, usageFailure, valid, warn } from "../../processes/output.ts"
 import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
 import {
   type Enrolment,
@@ -13,11 +13,13 @@ import {
   writeToken,
 } from "../../qnetd/host/enrolment.ts"
 import { isAhead, lookUp, registerCorosync } from "../../qnetd/host/registration.ts"
+import { trialPost } from "../../qnetd/host/trial-post.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { requireWritable } from "../command-line/system-errors.ts"
 import { readInput } from "../input.ts"
+import { authorityFile } from "../witness/authority.ts"
 import { readCredential } from "../witness/client.ts"
-import { corosyncFileOf } from "./corosync-file.ts"
+import { corosyncFileOf, ownNodeId } from "./corosync-file.ts"
 
 interface RegisterValues {
   readonly url: string
@@ -70,7 +72,10 @@ export async function registerHere(
   const api = { ...witness, cluster: name ?? previous?.cluster ?? corosync.cluster }
   const current = isUnseen ? undefined : succeeded(await lookUp(api))
   const known = enrolments.find((each) => each.cluster === api.cluster && each.witness === current?.witness)
-  if (known === undefined) checkReplacement(path, corosync, previous, replace)
+  if (known === undefined) {
+    checkReplacement(path, corosync, previous, replace)
+    if (corosync.device?.witness !== undefined) await checkRetired(corosync, previous)
+  }
   if (current !== undefined && isAhead(current, corosync) && !replace)
     throw failure(
       `${path} is older than what the witness has (${current.configuration.checksum}); run the command on a ` +
@@ -102,6 +107,21 @@ function checkReplacement(
     )
   if (device !== undefined && device.witness === undefined)
     throw failure(`${path} does not name the witness yet; run \`quorumbeat qnetd device update\` first`)
+}
+
+/** A node that misses the new corosync.conf keeps the old witness, so that one must have stopped voting. */
+async function checkRetired(corosync: CorosyncConfiguration, previous: Enrolment | undefined): Promise<void> {
+  const node = ownNodeId(corosync) ?? corosync.nodes[0]?.id ?? 0
+  const isNamed = previous !== undefined && previous.witness === corosync.device?.witness
+  const posted = isNamed ? await trialPost(previous, node, authorityFile(undefined)) : undefined
+  const risk = "A node that misses the move could be quorate beside the others"
+  if (posted?.kind === "ok")
+    throw failure(
+      `the witness at ${previous?.url} still votes for this cluster. ${risk}. Nothing was changed. Delete ` +
+        "the cluster there first, or run `quorumbeat qnetd device remove` and then `quorumbeat qnetd setup INVITATION`",
+    )
+  if (posted?.error !== "refused:unknown-cluster" && posted?.error !== "another-witness")
+    warn(`the old witness was not checked. ${risk}, so keep that witness off, or delete the cluster there`)
 }
 
 function deviceStep({ device }: CorosyncConfiguration, { witness }: Enrolment): string {

@@ -75,6 +75,24 @@ it("[QD1] the device is updated without a loss of quorum, and corosync-qnetd the
 })
 
 it("[QD13] the cluster moves to another witness, and no node has a vote that corosync.conf does not name", async () => {
+  // It would still vote for a node that misses the new corosync.conf.
+  expect(() => register("n1", "--name", "second", "--replace")).toThrow(/still votes/)
+  const bearer = `Authorization: Bearer ${readFileSync(machines.file("credential"), "utf8").trim()}`
+  machines
+    .of("n1")
+    .run(
+      "curl",
+      "-fsS",
+      "--noproxy",
+      "*",
+      "--cacert",
+      "/etc/quorumbeat/witness-ca.pem",
+      "-X",
+      "DELETE",
+      "-H",
+      bearer,
+      "https://witness.example/v1/clusters/office",
+    )
   const [, token = ""] = /qnetd install (\S+)/.exec(register("n1", "--name", "second", "--replace")) ?? []
   await restartService("n1")
   await shows("n1", "nack", ["other-witness"])
