@@ -269,7 +269,7 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | u
       : remedy`Make sure that ${only} is off, then run ${command(`quorumbeat fence confirm ${only} --yes`)}.`
   }
   if (reason_code === "conflicting-data")
-    return "Choose the node whose data to keep. On each other one, stop the agent, empty the data directory, and start the agent."
+    return "Choose the node whose data to keep. On each other one, stop the agent, move the data directory's contents elsewhere, and start the agent."
   if (state === "blocked") return undefined
   // The reason says what to do, and no obstacle matters before that.
   if (reason_code === "stop-failed") return undefined

@@ -223,6 +223,6 @@ function changedTickets(from: ClusterConfig, to: ClusterConfig): readonly string
     .filter(({ name, ticket }) => from.services.some((each) => each.name === name && each.ticket !== ticket))
     .map(
       ({ name, ticket }) =>
-        `service ${name}: its fencing tokens may be lower under the ticket ${ticket}. After the change, reset whatever remembers them: the file of "quorumbeat guard", your storage, or the TXT record _quorumbeat.NAME of a DNS name`,
+        `service ${name}: its fencing tokens may be lower under the ticket ${ticket}. After the change, reset whatever remembers them: the guard command's file, your storage, or the TXT record _quorumbeat.NAME of a DNS name`,
     )
 }

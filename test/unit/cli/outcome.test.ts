@@ -22,6 +22,8 @@ const onlyRead = [
     (name) => `alerts ${name}`,
   ),
   ...["blackbox show", "blackbox trace", "blackbox replay"],
+  // It deletes the cluster that it has created.
+  "witness deploy check",
 ]
 const servers = ["agent", "dashboard", "witness", "witness serve", "qnetd"]
 /** Their output is that of another program, or for one. */

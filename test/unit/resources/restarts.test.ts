@@ -64,7 +64,8 @@ it.each<[string, readonly (readonly [minute: number, count: number])[], number]>
     0,
   ],
 ])("[H7] restarts of a unit in a row: %s", (_what, looks, expected) => {
-  const start = inMilliseconds(0)
+  // With a fraction, rounding could make five minutes slightly shorter.
+  const start = Math.floor(inMilliseconds(0)) as ReturnType<typeof inMilliseconds>
   const at = (minutes: number) => after(start, millis(minutes * minute))
   const counted = looks.reduce<Restarts>(
     (restarts, [minutes, count]) => countRestarts(restarts, count, at(minutes)),

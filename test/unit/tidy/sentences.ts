@@ -15,6 +15,7 @@ const exceptions = [
   ...inFolder("node-agent", "host/control/health-sampler", "verdict/advice/path-advice"),
   ...inFolder("worker", "alerts/receivers/pagerduty", "alerts/receivers/telegram", "common/quota-error"),
   "protocol/configuration/toml/advice.ts",
+  "node-agent/resources/postgresql/standby/timelines.ts",
   // Marks in stored formats.
   ...inFolder("node-agent", "host/spares/shared-disk", "qnetd/host/corosync-conf"),
   // Withholds from the witness all text but known phrases, because it may quote a program.

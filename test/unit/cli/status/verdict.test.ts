@@ -34,7 +34,7 @@ test("[RS3] two nodes with data of their own need an operator who chooses", () =
   const reason = "no node able to run it: n1 is not the only node with data, and none was a primary"
   const services = status.services.map((each) => ({ ...each, down: true, reason, reason_code: undefined }))
   expect(judged(withReasonCodes({ ...status, services })).not_running[0]?.fix).toContain(
-    "empty the data directory",
+    "move the data directory's contents elsewhere",
   )
 })
 
