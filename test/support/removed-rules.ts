@@ -146,7 +146,7 @@ export const removedRules = {
     ),
     patch(
       "node-agent/core/service/replicas/marks.ts",
-      "return node.highWater.get(name)?.own",
+      "return isUndone ? undefined : own",
       "return undefined",
     ),
   ],
