@@ -1,7 +1,6 @@
 import { expect, it } from "vitest"
 import { countRestarts, noRestarts, type Restarts } from "../../../node-agent/resources/systemd/restarts.ts"
-import { after, millis } from "../../../protocol/units.ts"
-import { inMilliseconds } from "../host/fixtures.ts"
+import { adjustedInstant, after, millis } from "../../../protocol/units.ts"
 
 const minute = 60_000
 
@@ -64,8 +63,8 @@ it.each<[string, readonly (readonly [minute: number, count: number])[], number]>
     0,
   ],
 ])("[H7] restarts of a unit in a row: %s", (_what, looks, expected) => {
-  // With a fraction, rounding could make five minutes slightly shorter.
-  const start = Math.floor(inMilliseconds(0)) as ReturnType<typeof inMilliseconds>
+  // With the real clock, rounding could make five minutes slightly shorter.
+  const start = adjustedInstant(0)
   const at = (minutes: number) => after(start, millis(minutes * minute))
   const counted = looks.reduce<Restarts>(
     (restarts, [minutes, count]) => countRestarts(restarts, count, at(minutes)),
