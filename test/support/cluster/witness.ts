@@ -4,7 +4,7 @@ import { Child } from "./child.ts"
 import type { ClusterLayout } from "./layout.ts"
 import { waitFor } from "./waiting.ts"
 
-const startLimit = 60_000
+const startLimit = 15_000
 
 export class Witness {
   /** `--receiver-key`, from the next start on. */
