@@ -188,11 +188,13 @@ export function replicasTable({ services }: NodeStatus): readonly string[] {
       behind === undefined ? "-" : behind === 0 ? "0" : `${behind / 2 ** 20} MiB`,
       timeline === undefined ? "-" : String(timeline),
       [
-        ...notes.flatMap(({ effect, text, fix }) =>
-          effect === "info" ? [fix ? `${text} (${fix})` : text] : [],
-        ),
-        ...(diverged === undefined ? [] : [`kept ${diverged.path}`]),
-        ...(undetected && replica.role === "primary" ? [undetectedWords[undetected]] : []),
+        ...new Set([
+          ...notes.flatMap(({ effect, text, fix }) =>
+            effect === "info" ? [fix ? `${text} (${fix})` : text] : [],
+          ),
+          ...(diverged === undefined ? [] : [`kept ${diverged.path}`]),
+          ...(undetected && replica.role === "primary" ? [undetectedWords[undetected]] : []),
+        ]),
       ].join("; "),
     ]),
   )

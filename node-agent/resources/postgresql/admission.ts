@@ -84,7 +84,7 @@ const functions = [
  * One transaction that creates the role if it is missing and writes the epoch into the database. The epoch
  * then shows how recent each standby's data is.
  */
-export function epochStatement(epoch: string, verifier: string): string {
+export function epochStatement(epoch: string, timeline: number, verifier: string): string {
   return `DO $quorumbeat$ BEGIN
     IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '${role}') THEN CREATE ROLE ${role}; END IF;
     ALTER ROLE ${role} LOGIN REPLICATION PASSWORD ${literal(verifier)};
@@ -93,6 +93,7 @@ export function epochStatement(epoch: string, verifier: string): string {
     ${functions.map((each) => `GRANT EXECUTE ON FUNCTION pg_catalog.${each} TO ${role};`).join("\n    ")}
     IF EXISTS (SELECT FROM pg_roles WHERE rolname = 'pg_checkpoint') THEN GRANT pg_checkpoint TO ${role}; END IF;
     ALTER ROLE ${role} SET quorumbeat.epoch = ${literal(epoch)};
+    ALTER ROLE ${role} SET quorumbeat.timeline = ${literal(`${epoch}/${timeline}`)};
   END $quorumbeat$`
 }
 
@@ -111,5 +112,12 @@ export function passwordStatement(verifier: string): string {
 }
 
 /** Reads the epoch from the database. Returns no row if no cluster has ever written one. */
-export const epochQuery = `SELECT substr(each, length('quorumbeat.epoch=') + 1) FROM pg_roles, unnest(rolconfig) each
-  WHERE rolname = '${role}' AND each LIKE 'quorumbeat.epoch=%'`
+export const epochQuery = settingQuery("epoch")
+
+/** The timeline that the cluster opened last, as `EPOCH/TIMELINE`. Primaries before 0.4.0 leave it stale. */
+export const openedQuery = settingQuery("timeline")
+
+function settingQuery(name: string): string {
+  return `SELECT split_part(each, '=', 2) FROM pg_roles, unnest(rolconfig) each
+  WHERE rolname = '${role}' AND each LIKE 'quorumbeat.${name}=%'`
+}

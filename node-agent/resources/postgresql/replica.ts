@@ -226,7 +226,7 @@ export class PostgresqlReplica implements ReplicaResource {
   details(): Promise<InstanceDetails> {
     return this.#ask(async () => {
       const diverged = divergedData(this.#instance)
-      noteSetAside(this.#instance)
+      noteSetAside(this.#instance, diverged)
       this.#instance.notes.set("data", noteOnData(this.#instance))
       // On other nodes this is an obstacle. A primary runs on until it needs another WAL segment.
       const full = this.#check.promoted === undefined ? undefined : fullFolderOf(this.#instance.data)

@@ -45,6 +45,24 @@ it("[PG21] a standby that has followed its primary through a restart keeps its e
   expect((await a2.resource.position()).epoch).toBe(first)
 })
 
+it("[PG21] WAL from a promotion by hand does not count, although the server is a standby again", async () => {
+  await formPair()
+  await a1.resource.operations.restart(rightOf(first), signal)
+  await a1.resource.operations.reopen(rightOf(first), signal)
+  await write(1)
+  await a1.resource.stop(signal)
+  await a2.resource.stop(signal)
+  await a2.resource.start(signal)
+  const before = await a2.resource.position()
+  a2.run("pg_ctl", "-D", a2.data, "promote")
+  await a2.ask("CHECKPOINT")
+  a2.run("pg_ctl", "-D", a2.data, "stop")
+  writeFileSync(join(a2.data, "standby.signal"), "")
+  a2.replaceAgent()
+  a2.startByHand("wal_log_hints=on")
+  expect(await a2.resource.position()).toEqual(before)
+})
+
 it("[PG12] an earlier postgresql.auto.conf of the agent is noticed and repaired", async () => {
   await formPair()
   await a1.resource.waitFor([], 0, signal)

@@ -6,6 +6,7 @@
  * acknowledges no commit, not even to a local client. It writes the epoch of its activation, and opens once
  * all its synchronous standbys have that write.
  */
+
 import type { AdjustedInstant } from "../../../../protocol/units.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
 import { epochStatement } from "../admission.ts"
@@ -16,6 +17,7 @@ import { judged, unfit } from "../settings.ts"
 import { removePassfile } from "../standby/following.ts"
 import { replayIfAnswered } from "../standby/replay.ts"
 import { noteEpoch } from "../standby/timelines.ts"
+import type { Lineage } from "../standby/wal.ts"
 import { until } from "../until.ts"
 import { endRecovery } from "./recovery-end.ts"
 import { haveAll, hold } from "./waiting.ts"
@@ -61,9 +63,13 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
   instance.markAsReplica()
   const write = await instance.within("the first write", signal, async (own) => {
     await instance.housekeeping.admitNodes()
-    const statement = epochStatement(epoch, instance.verifier)
+    const history = instance.wal.history()
+    const statement = epochStatement(epoch, history.at(-1)?.timeline ?? 1, instance.verifier)
     // The server runs the statement while the agent waits for its disk.
-    const [held] = await Promise.all([hold(instance, statement, own, session), noteOwnEpoch(instance, epoch)])
+    const [held] = await Promise.all([
+      hold(instance, statement, own, session),
+      noteOwnEpoch(instance, history, epoch),
+    ])
     return held
   })
   // A standby that does not confirm is no failure of this server. The core removes it from the set (RS10).
@@ -83,8 +89,7 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
   }
 }
 
-async function noteOwnEpoch(instance: Instance, epoch: string): Promise<void> {
-  const history = instance.wal.history()
+async function noteOwnEpoch(instance: Instance, history: Lineage, epoch: string): Promise<void> {
   noteEpoch(instance, history, history, epoch)
 }
 

@@ -2,8 +2,10 @@
  * Takes a base backup of the primary beside this node's data, and then swaps the two (SPEC PG23). Files
  * outside the data directory are replaced only if that directory refers to them (SPEC PG19).
  */
+
 import { existsSync, readdirSync, realpathSync } from "node:fs"
 import { join } from "node:path"
+import type { Diverged } from "../../../core/step/replica.ts"
 import { connectionString } from "../agent-settings.ts"
 import { provideDirectory } from "../data/beside.ts"
 import { type Kept, keepData, roomForData } from "../data/diverged.ts"
@@ -134,9 +136,11 @@ async function takeBackup(
 }
 
 /** What a copy has set aside in a tablespace takes space until an operator deletes it. */
-export function noteSetAside({ data, notes }: Instance): void {
-  const [folder] = tablespacesOf(data).flatMap(({ location }) =>
-    entriesOf(location).flatMap((name) => (name.includes(setAside) ? [join(location, name)] : [])),
+export function noteSetAside({ data, notes }: Instance, diverged: Diverged | undefined): void {
+  // Other sites see notes, but no details.
+  const [folder = diverged?.isAcknowledged ? diverged.path : undefined] = tablespacesOf(data).flatMap(
+    ({ location }) =>
+      entriesOf(location).flatMap((name) => (name.includes(setAside) ? [join(location, name)] : [])),
   )
   notes.set("set-aside", folder === undefined ? undefined : { effect: "info", text: `kept ${folder}` })
 }

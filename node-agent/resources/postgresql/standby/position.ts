@@ -6,7 +6,7 @@ import { NotAccepting } from "../session.ts"
 import { readControlFile } from "./control-file.ts"
 import { hasRecovered } from "./launch.ts"
 import { replayIfAnswered } from "./replay.ts"
-import { brokenPromise, epochOf, hasForeignTimeline } from "./timelines.ts"
+import { brokenPromise, clusterEnd, epochOf, hasForeignTimeline } from "./timelines.ts"
 import { endOf, type Lineage } from "./wal.ts"
 
 export async function positionOf(instance: Instance, signal: AbortSignal): Promise<Position> {
@@ -24,7 +24,8 @@ export async function positionOf(instance: Instance, signal: AbortSignal): Promi
   // Without an epoch the data is below every floor, so only an operator can have it promoted (SPEC PG9).
   const epoch =
     checkPromotion(instance, lineage) === undefined ? epochOf(instance, lineage, replay?.epoch) : "0"
-  return { epoch, offset: endOf(lineage), identity }
+  const isReplayed = replay?.epoch === epoch && replay.replayed >= endOf(lineage)
+  return { epoch, offset: clusterEnd(instance, lineage, isReplayed ? replay.opened : undefined), identity }
 }
 
 /** Returns how the last promotion may have discarded WAL, if it has, and shows that in the status. */

@@ -1,8 +1,9 @@
 /** Watches a standby's replay, and repairs or reports what holds it up (SPEC PG7). */
+
 import { type AdjustedInstant, elapsed } from "../../../../protocol/units.ts"
 import { readerTopics } from "../../../core/step/replica.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
-import { epochQuery } from "../admission.ts"
+import { epochQuery, openedQuery } from "../admission.ts"
 import type { Instance } from "../instance.ts"
 import { Activity } from "../server.ts"
 import { ifNotAccepting, literal } from "../session.ts"
@@ -33,6 +34,8 @@ export interface Replay {
   readonly target: string | undefined
   /** The epoch in the replayed data. */
   readonly epoch: string
+  /** The last timeline that this activation has opened, if the replayed data says so. */
+  readonly opened: number | undefined
 }
 
 const replayQuery = `SELECT standby,
@@ -45,11 +48,11 @@ const replayQuery = `SELECT standby,
     WHERE backend_type = 'walreceiver' AND backend_start < now() - interval '5 s'),
   (SELECT min(name) FROM unnest(ARRAY[${recoveryTargets.map(literal).join(", ")}]) name
     WHERE current_setting(name) <> ''),
-  (${epochQuery})
+  (${epochQuery}), (${openedQuery})
   FROM pg_is_in_recovery() standby`
 
 export async function replayOf(instance: Instance): Promise<Replay> {
-  const [[standby, replayed = "", received = "", waitsFor, isStreaming, target, epoch] = []] =
+  const [[standby, replayed = "", received = "", waitsFor, isStreaming, target, epoch, opened = ""] = []] =
     await instance.query(replayQuery)
   return {
     isStandby: standby === "t",
@@ -59,6 +62,7 @@ export async function replayOf(instance: Instance): Promise<Replay> {
     isStreaming: isStreaming === "t",
     target: target || undefined,
     epoch: epoch || "0",
+    opened: opened.startsWith(`${epoch}/`) ? Number(opened.split("/")[1]) : undefined,
   }
 }
 

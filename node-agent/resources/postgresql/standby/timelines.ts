@@ -4,13 +4,14 @@
  * The epoch in the database can be read only after it is replayed, and only with SQL. So the agent also notes
  * which activation wrote which timeline. WAL of that timeline then proves the epoch.
  */
+
 import { existsSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { compareActivations } from "../../../core/replicated/activation-epoch.ts"
 import type { Instance } from "../instance.ts"
 import { editOwned, readOwned, withFile } from "../owner.ts"
 import { readControlFile } from "./control-file.ts"
-import { formatPosition, historyFile, type Lineage } from "./wal.ts"
+import { endOf, formatPosition, historyFile, type Lineage } from "./wal.ts"
 
 interface Entry {
   /**
@@ -63,17 +64,28 @@ export function noteEpoch(instance: Instance, own: Lineage, primary: Lineage, ep
  * further than that of the cluster, and has the same epoch, although it lacks writes.
  */
 export function hasForeignTimeline(instance: Instance, own: Lineage): boolean {
-  const [last, parent] = own.toReversed()
-  const entries = entriesOf(instance)
-  const isOfLast = ({ timeline, position }: Entry): boolean =>
-    timeline === last?.timeline && position === last.begin
-  if (entries.some((each) => each.kind === "foreign" && isOfLast(each))) return true
-  const isKnown = (entry: Entry): boolean =>
-    entry.kind === "promised" ? [last?.timeline, parent?.timeline].includes(entry.timeline) : isOfLast(entry)
+  if (entriesOf(instance).some((each) => each.kind === "foreign" && isOfLast(each, own))) return true
   // A standby receives a new timeline without an entry when its primary restarts (SPEC RS32).
-  return (
-    entries.length > 0 && !entries.some(isKnown) && (wasLastPrimary(instance) || isRestore(instance, own))
-  )
+  return hasUnknownTimeline(instance, own) && (wasLastPrimary(instance) || isRestore(instance, own))
+}
+
+function hasUnknownTimeline(instance: Instance, own: Lineage): boolean {
+  const entries = entriesOf(instance)
+  const isKnown = (entry: Entry): boolean =>
+    entry.kind === "promised"
+      ? own.slice(-2).some(({ timeline }) => timeline === entry.timeline)
+      : isOfLast(entry, own)
+  return entries.length > 0 && !entries.some(isKnown)
+}
+
+function isOfLast({ timeline, position }: Entry, own: Lineage): boolean {
+  return timeline === own.at(-1)?.timeline && position === own.at(-1)?.begin
+}
+
+/** The end of the cluster's WAL. It has acknowledged nothing on timelines after `opened` (SPEC PG21.2). */
+export function clusterEnd(instance: Instance, own: Lineage, opened: number | undefined): number {
+  const stretch = own.slice(0, -1).find(({ timeline }) => timeline === opened)
+  return stretch !== undefined && hasUnknownTimeline(instance, own) ? stretch.end : endOf(own)
 }
 
 /** Called before each start as a standby, after which `pg_control` no longer shows a primary. */
