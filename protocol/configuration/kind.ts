@@ -110,6 +110,8 @@ type Answers<Config, Draft> = Ending<Config, Draft> & {
   label(config: Config): string
   /** No check can tell whether it runs, so an operator must confirm a failed stop (SPEC H7.1). */
   isUnmonitored?(config: Config): boolean
+  /** Where it stores the highest fencing token, for operators. Omitted if it compares none. */
+  tokenStore?(config: Config): string
   /** Omitted if the kind starts no software that the operator chooses. */
   software?(config: Config): Software
   /** The storage that it writes, for warnings about services without fencing. */

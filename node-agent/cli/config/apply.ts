@@ -24,6 +24,7 @@ import { agentForSteps, makeSteps } from "./apply-steps.ts"
 import { changeRiskLines, profileLines } from "./check/profile-lines.ts"
 import { readNote } from "./older-agents.ts"
 import { nameSitesBehind } from "./other-sites.ts"
+import { lowerTokenLines } from "./preview/fencing-tokens.ts"
 import { failoverChanges, unrunnable } from "./preview/next-failure.ts"
 import { findingLines, type NodeFindings, preflight } from "./preview/preflight.ts"
 import { shorterTimingsLines } from "./preview/shorter-timings.ts"
@@ -158,6 +159,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
         warning: `all instances of ${name} stay replicas. To keep using a database: quorumbeat service remove ${name}`,
       })
   for (const line of isPossible ? changeRiskLines(active, next) : []) print(line)
+  for (const line of lowerTokenLines(active, next, status)) print(line)
   for (const site of destroyed) print(planWithout(site, active))
   for (const line of [...findingLines(findings), ...outlook.changes, ...shorterTimingsLines(active, next)])
     print(line)

@@ -212,17 +212,5 @@ function saltWarnings(config: ClusterConfig): readonly string[] {
 
 export function newWarnings(from: ClusterConfig, to: ClusterConfig): readonly Line[] {
   const known = warningsOf(from)
-  return [...warningsOf(to), ...changedTickets(from, to)].flatMap((warning) =>
-    known.includes(warning) ? [] : { warning },
-  )
-}
-
-/** A fencing token begins with the epoch of the ticket, and each ticket counts its own (SPEC LC18.3). */
-function changedTickets(from: ClusterConfig, to: ClusterConfig): readonly string[] {
-  return to.services
-    .filter(({ name, ticket }) => from.services.some((each) => each.name === name && each.ticket !== ticket))
-    .map(
-      ({ name, ticket }) =>
-        `service ${name}: its fencing tokens may be lower under the ticket ${ticket}. After the change, reset whatever remembers them: the guard command's file, your storage, or the TXT record _quorumbeat.NAME of a DNS name`,
-    )
+  return warningsOf(to).flatMap((warning) => (known.includes(warning) ? [] : { warning }))
 }

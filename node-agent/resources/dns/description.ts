@@ -95,6 +95,7 @@ export const dns = describeKind({
     const place = server === undefined ? cloudflareZone : `${server.host} port ${server.port}`
     return [{ path: ["record"], value: record === undefined ? undefined : `${record} at ${place}` }]
   },
+  tokenStore: ({ record }) => `the TXT record _quorumbeat.${record}`,
   label: ({ record }) => `DNS ${record}`,
   storage: () => "none",
   dataDirectories: () => [],

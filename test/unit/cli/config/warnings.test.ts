@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest"
-import { newWarnings, warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
+import { lowerTokenLines } from "../../../../node-agent/cli/config/preview/fencing-tokens.ts"
+import { warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
 import { ticketName } from "../../../../protocol/units.ts"
 import { clusterConfig } from "../../host/fixtures.ts"
 
@@ -38,11 +39,25 @@ it("[G1] a file system on a replicated disk gets no warning, because each node h
   expect(warningsOf(config)).toEqual([])
 })
 
-it("[LC18] a service that gets another ticket gets a warning about its fencing tokens", () => {
-  const from = clusterConfig({ service: [{ name: "web", nodes: ["a1", "a2"], resource: [address] }] })
-  const to = { ...from, services: from.services.map((each) => ({ ...each, ticket: ticketName("other") })) }
-  expect(newWarnings(from, from)).toEqual([])
-  expect(newWarnings(from, to)).toEqual([{ warning: expect.stringContaining("fencing tokens may be lower") }])
+it("[LC18] a ticket with lower fencing tokens gets a warning, or is refused if a resource compares them", () => {
+  const linesAt = (epoch: number, resource: object) => {
+    const from = clusterConfig({ service: [{ name: "web", nodes: ["a1", "a2"], resource: [resource] }] })
+    const to = { ...from, services: from.services.map((each) => ({ ...each, ticket: ticketName("other") })) }
+    const status = {
+      rights: { mandates: [{ ticket: "other", epoch }] },
+      services: [{ name: "web", epoch: "5.0.8.3" }],
+    }
+    return lowerTokenLines(from, to, status as never)
+  }
+  const guarded = {
+    kind: "command",
+    name: "job",
+    start: ["/usr/bin/quorumbeat", "guard", "/srv/epoch", "--", "/bin/true"],
+    stop: ["/bin/true"],
+  }
+  expect(linesAt(5, address)).toEqual([{ warning: expect.stringContaining("fencing tokens may be lower") }])
+  expect(() => linesAt(5, guarded)).toThrow("delete the file of its guard command")
+  expect(linesAt(6, guarded)).toEqual([])
 })
 
 it("[H7] an environment that sets variables of the agent gets a warning", () => {
