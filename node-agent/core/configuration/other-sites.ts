@@ -140,3 +140,24 @@ function ticketOfWitness(
   const others = [...node.sites.values()].filter(({ site }) => !destroyed.includes(site))
   return own?.ticket ?? others.flatMap(({ woken }) => woken)[0]
 }
+
+/** Without a witness, only one side of a partition may order the next version (SPEC LC6.10). */
+export function refusalOfPartition(
+  node: ChangeState,
+  destroyed: readonly SiteId[],
+): CommandResult | undefined {
+  if (node.config.witness !== undefined) return undefined
+  const shared = node.config.tickets.flatMap(({ sites }) => (sites.length > 1 ? sites : []))
+  const voters = [...new Set(shared)].filter((site) => !destroyed.includes(site))
+  const unheard = voters.filter((site) => {
+    const { heard, silent, isDeaf } = node.sites.get(site) ?? {}
+    return site !== node.self.site && (heard === undefined || silent === true || isDeaf === true)
+  })
+  const [first] = unheard
+  const lead = voters.length - 2 * unheard.length
+  if (first === undefined || lead > 0 || (lead === 0 && first !== voters[0])) return undefined
+  return refused(
+    "site-behind",
+    `site ${first} does not answer, and without a witness it could accept a different change: restore the link, or apply the change there. If all its machines are destroyed, add --destroyed ${first} [LC6]`,
+  )
+}

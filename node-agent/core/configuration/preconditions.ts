@@ -20,7 +20,7 @@ import { refusalOfDestroyed } from "./destroyed.ts"
 import { refusalOfHold, takesHolds } from "./holds.ts"
 import { refusalOfLength, refusalOfLinks } from "./links.ts"
 import { refusalOfWitness } from "./lost-witness.ts"
-import { refusalOfSites, standingBy } from "./other-sites.ts"
+import { refusalOfPartition, refusalOfSites, standingBy } from "./other-sites.ts"
 import { refusalOfTransfer } from "./removals/released.ts"
 import {
   bringsBackOtherwise,
@@ -85,7 +85,8 @@ export function refusalOf(
     refusalOfServices(node, next, change, asked) ??
     refusalOfTransfer({ node, now }, next, destroyed) ??
     refusalOfLinks(node, next, change, view) ??
-    refusalOfWitness(node, next, view)
+    refusalOfWitness(node, next, view) ??
+    refusalOfPartition(node, destroyed)
   )
 }
 

@@ -1,10 +1,12 @@
 /** Sites that have different configurations while no witness orders changes: how the cluster agrees again (SPEC LC6). */
+
 import { expect, test } from "vitest"
 import type { Patch } from "../../../node-agent/build.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { accepted, type Plain, parse, service, siteNode, sitesOf } from "../../support/config-builder.ts"
+import { change } from "../../support/configurations.ts"
 import { selfLease } from "../../support/layouts.ts"
 import { importPatched } from "../../support/patched.ts"
 import { documentOf, readDocument } from "../faults/documents.ts"
@@ -94,4 +96,27 @@ test("[LC6] without that rule, two parts of a site act by different votes", asyn
   expect(parted()).toEqual([])
   const broken = (await importPatched("test/simulation/world/world.ts", [takenAtOnce])) as Worlds
   expect(parted(broken)).not.toEqual([])
+})
+
+test.each([
+  { sites: { north: 1, south: 1 }, isolated: 2, other: 1 },
+  { sites: { north: 1, south: 1, west: 1 }, isolated: 1, other: 3 },
+])("[LC6] only one side of a cut accepts a change: $sites", ({ sites, isolated, other }) => {
+  const file = (version: number, ...added: readonly string[]): Plain => ({
+    ...sitesOf(sites),
+    version,
+    ticket: [{ name: "main", sites: Object.keys(sites) }],
+    service: ["ledger", ...added].map((name) => service(name, { ticket: "main", ...selfLease })),
+  })
+  const world = new World(accepted(parse(file(1))), { seed: 3, readConfiguration: readDocument })
+  world.start()
+  world.run(10_000)
+  for (const id of world.hosts.keys()) if (id !== isolated) world.cut(id, isolated)
+  world.run(20_000)
+  expect(change(world, isolated, file(2, "pumps"))).toContain("could accept a different change")
+  expect(change(world, other, file(2, "valves"))).toContain("is active")
+  world.heal()
+  world.run(60_000)
+  expect(world.core(isolated).config.checksum).toBe(world.core(other).config.checksum)
+  expect(world.active("valves")).toHaveLength(1)
 })
