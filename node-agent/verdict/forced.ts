@@ -1,6 +1,6 @@
 /** What operators are told about a forced quorum. */
 
-import { type Advice, command, remedy } from "../../protocol/remedy.ts"
+import { type Advice, command, fixOf, remedy } from "../../protocol/remedy.ts"
 import type { NodeStatus } from "../core/status.ts"
 import type { Problem } from "./verdict.ts"
 
@@ -37,7 +37,8 @@ export function forcedFaults({ forced, services }: NodeStatus): readonly Problem
 
 /** Adds the command to the advice for a lost quorum or ticket, if it would be accepted. */
 export function withForceAdvice({ forceable }: NodeStatus, advice: Advice): Advice {
+  const end = fixOf(advice).fix?.endsWith(".") ? "" : "."
   return forceable === undefined
     ? advice
-    : remedy`${advice} In an emergency, make sure that the absent nodes are powered off, then run ${command(`quorumbeat quorum force --off ${forceable.join(",")}`)}`
+    : remedy`${advice}${end} In an emergency, make sure that the absent nodes are powered off, then run ${command(`quorumbeat quorum force --off ${forceable.join(",")}`)}`
 }

@@ -60,7 +60,10 @@ export const limitAdvice: Readonly<Record<SiteLossLimit, string>> = {
   "needs-confirmation": "Set proof to gate, watchdog or self-lease",
 }
 
-function remedyFor({ name: service, down, at_holder }: ServiceEntry, loss: SiteLoss): Advice | undefined {
+function remedyFor(
+  { name: service, down, at_holder, replicas = [] }: ServiceEntry,
+  loss: SiteLoss,
+): Advice | undefined {
   if (loss.outcome === "survived") return undefined
   const { cause, about_site: site, about_nodes: nodes = [] } = loss
   const there = (commands: Advice): Advice => remedy`At site ${site}: ${commands}`
@@ -77,6 +80,8 @@ function remedyFor({ name: service, down, at_holder }: ServiceEntry, loss: SiteL
     case "not-in-sync":
       // Without a primary no replica can catch up, and the service has its own advice.
       if (down || at_holder?.state === "down") return undefined
+      if (nodes.every((name) => replicas.some(({ node, role }) => node === name && role === "away")))
+        return `Bring back ${nodes.join(" or ")}, or check the link between the sites.`
       return `A replica joins the in-sync set once it has caught up. If it does not, check the link between the sites, including the service's own port, and read the log on ${nodes.join(" and ")}.`
     case "primary-unheard":
     case "site-unheard":

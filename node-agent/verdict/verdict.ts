@@ -231,9 +231,10 @@ const dataReasons: readonly Service["reason_code"][] = ["data-elsewhere", "newer
 const decision = (service: string): Advice =>
   remedy`Choose the last primary, and run at its site: ${command(`quorumbeat service accept-loss ${service} NODE --yes`)}`
 
-function adviceWhileSilent({ services }: StatusAnswer["status"], ticket: string): Advice {
+/** A site that needs a forced quorum can accept a loss only afterwards. */
+function adviceWhileSilent({ services, forceable, witness }: StatusAnswer["status"], ticket: string): Advice {
   const lacking = services.find((each) => each.ticket === ticket && each.reason_code === "data-elsewhere")
-  return lacking === undefined
+  return lacking === undefined || (forceable !== undefined && witness.state !== "ok")
     ? "Repair the network between the sites, or their connection to the witness."
     : remedy`Bring back the site that has all writes of ${lacking.name}. If it is destroyed: ${command(`quorumbeat service accept-loss ${lacking.name} NODE --yes`)}`
 }
@@ -270,6 +271,8 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | u
   }
   if (reason_code === "conflicting-data")
     return "Choose the node whose data to keep. On each other one, stop the agent, move the data directory's contents elsewhere, and start the agent."
+  if (service.excluded?.length && service.excluded.every(({ code }) => code === "behind"))
+    return remedy`Another site has the data. Give ${name} its own ticket, or move all services there: ${command(`quorumbeat ticket move ${service.ticket} SITE`)}`
   if (state === "blocked") return undefined
   // The reason says what to do, and no obstacle matters before that.
   if (reason_code === "stop-failed") return undefined

@@ -57,11 +57,14 @@ export function onLeftoversDelivered(node: ServiceState, origin: NodeId, exist: 
 }
 
 export interface LeftoverStatus {
-  /** The other members that cannot stop a changed or removed service. Missing if there is none. */
+  /** Other nodes, at any site, that cannot stop a changed or removed service. Missing if there is none. */
   readonly failed_stops_on?: readonly string[]
 }
 
 export function leftoverStatus(node: ServiceState): LeftoverStatus {
-  const others = node.view?.leftovers?.filter((id) => id !== node.self.id) ?? []
+  const elsewhere = [...node.sites.values()].flatMap(({ silent, leftover }) =>
+    silent ? [] : (leftover ?? []),
+  )
+  const others = [...(node.view?.leftovers ?? []), ...elsewhere].filter((id) => id !== node.self.id)
   return others.length === 0 ? {} : { failed_stops_on: others.map((id) => nameOf(node, id)) }
 }

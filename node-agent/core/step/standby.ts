@@ -53,3 +53,10 @@ export type HeldReport = (typeof heldReports)[number]
 
 /** What a holder tells the standby sites about its services, which are positions in the configuration. */
 export type HeldServices = Readonly<Partial<Record<HeldReport, readonly number[]>>>
+
+/** A node of a standby site with a second copy of a service, which does not stop or keeps coming back. */
+export interface Stray {
+  readonly service: ServiceName
+  readonly node: NodeId
+  readonly incarnation: number
+}

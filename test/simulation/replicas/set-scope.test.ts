@@ -1,5 +1,8 @@
 /** An in-sync set is not applied to other data than it is about (SPEC RS35). The database is the model. */
+
 import { describe, expect, test } from "vitest"
+import { statusOf } from "../../../node-agent/core/status.ts"
+import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { type Data, written } from "../../../node-agent/simulation/replicas/writes.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { accepted, type Plain, parse, service, sitesOf, witness } from "../../support/config-builder.ts"
@@ -173,5 +176,38 @@ describe("[RS35] a service that returns under its name", () => {
     cluster.world.replicas.unopened.clear()
     cluster.put(undefined, own(5), undefined)
     expect(cluster.add("/srv/first")).toEqual([])
+  })
+})
+
+describe("at two sites", () => {
+  const shownAt = (world: World, id: number) =>
+    statusOf(world.core(id), localTime(world.host(id), world.now)).services[0]
+
+  test("[RS21] the ticket of a new database goes to the site with the data", () => {
+    const cluster = new Cluster({ north: 2, south: 2 })
+    cluster.put(undefined, undefined, undefined, own(5))
+    cluster.world.run(60_000)
+    expect(cluster.world.active(ledger)).toEqual([4])
+    expect(cluster.world.violations).toEqual([])
+  })
+
+  test("[RS18] a conflict names the nodes that have data", () => {
+    const cluster = new Cluster({ north: 2, south: 2 })
+    cluster.put(undefined, own(3), undefined, own(5))
+    cluster.world.run(60_000)
+    expect(shownAt(cluster.world, 1)?.reason).toMatch(/: n2 is not the only node with data.*on n2 and n4\)$/)
+  })
+
+  test("[RS21] a site suggests accepting a loss only once the silent holder has stopped renewing", () => {
+    const { world } = new Cluster({ north: 1, south: 1 }).run()
+    const isSuggested = () => shownAt(world, 2)?.reason_code === "data-elsewhere"
+    world.cut(1, 2)
+    for (let second = 0; second < 90; second++) {
+      world.run(1_000)
+      expect(isSuggested()).toBe(false)
+    }
+    world.powerOff(1)
+    world.run(60_000)
+    expect(isSuggested()).toBe(true)
   })
 })

@@ -53,6 +53,49 @@ test.each(["heard", "silent"])("[S39] a standby site fences a recurring stray, w
   expect(world.active("job")).toEqual([owner])
 })
 
+function strayOnOnlyNode(before?: (world: World) => void): World {
+  const { world } = twoSites(undefined, "2x1")
+  before?.(world)
+  for (let times = 0; times < 3; times++) {
+    world.run(10_000)
+    world.startByHand(2, serviceName("job"))
+  }
+  return world
+}
+
+test("[S39] the holder fences a recurring stray on a standby site's only node, once", () => {
+  const world = strayOnOnlyNode()
+  const epoch = world.epochOf(1, "job")
+  expect(world.runUntil(() => world.host(2).node === undefined, 60_000)).toBe(true)
+  world.start(2)
+  world.run(60_000)
+  expect(world.host(2).node).toBeDefined()
+  expect(world.active("job")).toEqual([1])
+  expect(world.epochOf(1, "job")).toBe(epoch)
+})
+
+test("[S39] a holder that needs the standby site's vote shows its stray, and does not fence it", () => {
+  const world = strayOnOnlyNode((each) => {
+    each.cut(1, "@witness")
+    each.run(120_000)
+  })
+  world.run(60_000)
+  expect(world.host(2).node).toBeDefined()
+  expect(statusOf(world.core(1), localTime(world.host(1), world.now)).services[0]?.unstopped_at).toBe("south")
+})
+
+test("[H21] the other site shows that a removed service does not stop", () => {
+  const { world } = twoSites()
+  const { id, config } = world.host(5)
+  const shown = () => statusOf(world.core(2), localTime(world.host(2), world.now)).failed_stops_on
+  world.event(id, { kind: "former-service-told", service: serviceName("old"), failure: "exit status 1" })
+  world.run(3_000)
+  expect(shown()).toEqual(["n5"])
+  world.event(id, { kind: "old-services-stopped", checksum: config.checksum })
+  world.run(3_000)
+  expect(shown()).toBeUndefined()
+})
+
 test("[S41] a site that regains its ticket starts nothing under the other site's call", () => {
   const { world, home, standby } = twoSites(60_000)
   const [caller = 0] = standby
@@ -78,11 +121,11 @@ function running(config: ReturnType<typeof configOf>, fenceDelay = 500): World {
   return world
 }
 
-function twoSites(fenceDelay?: number) {
-  const { nodes } = configOf("2x3")
+function twoSites(fenceDelay?: number, layout: "2x1" | "2x3" = "2x3") {
+  const { nodes } = configOf(layout)
   const fence = [{ name: "power", agent: "fence_apc", nodes: nodes.map(({ name }) => name) }]
   const tables = { ...fencedJob, service: [service("job", { proof: "operator" })], fence }
-  const world = running(configOf("2x3", tables), fenceDelay)
+  const world = running(configOf(layout, tables), fenceDelay)
   const [owner = 0] = world.active("job")
   const ids = nodes.map(({ id }) => id)
   const home = ids.filter((id) => world.core(id).self.site === world.core(owner).self.site)

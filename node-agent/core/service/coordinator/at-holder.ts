@@ -53,7 +53,10 @@ function isUnstopped({ view }: ServiceState, service: ServiceName): boolean {
 
 /** Another site that is heard, and that has lost the ticket without having stopped the service. */
 export function unstoppedAt({ sites }: ServiceState, service: ServiceName): SiteId | undefined {
-  return [...sites.values()].find(({ silent, held }) => !silent && held?.get(service) === "unstopped")?.site
+  return [...sites.values()].find(
+    ({ silent, held, stray }) =>
+      !silent && (held?.get(service) === "unstopped" || stray?.service === service),
+  )?.site
 }
 
 /** Positions in another configuration may mean other services. */

@@ -213,8 +213,12 @@ export function thresholdOf({ migrationThreshold }: ServiceConfig): number {
 /** Why no node of the site is eligible to run the service. */
 export function noNodeAble(node: ServiceState, candidacy: Candidacy): Reason {
   const excluded = obstaclesHere(node, candidacy)
-  const isConflict = excluded.some(({ code }) => code === "conflicting-data")
-  return { code: isConflict ? "conflicting-data" : "no-eligible-node", excluded }
+  for (const each of excluded) {
+    // The conflict excludes every node, so it is stated once, about a node that has data.
+    if (each.code === "conflicting-data")
+      return { code: each.code, excluded: [{ ...each, node: each.nodes[0] ?? each.node }] }
+  }
+  return { code: "no-eligible-node", excluded }
 }
 
 /** The reason why each of the service's nodes at this site is excluded. */

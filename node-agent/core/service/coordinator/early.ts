@@ -2,6 +2,7 @@
  * Assignments that are ordered while the old lease runs out (SPEC S33), so that only the start is left to do
  * at `activateAt`. The owner still waits for that instant by SPEC S1. Pure.
  */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { Instant } from "../../../../protocol/units.ts"
 import { assignsEarly } from "../../../../protocol/version.ts"
@@ -11,6 +12,7 @@ import { ringVersion } from "../../ring/token.ts"
 import { nameOf } from "../../step/step.ts"
 import { siteOf } from "../../ticket/in-sync-sites.ts"
 import { oldTermsOf } from "../../ticket/open-terms.ts"
+import { mayBeHeldElsewhere } from "../../ticket/reports/status.ts"
 import type { ServiceState } from "../state.ts"
 import type { Placement } from "./placement.ts"
 import type { Reason } from "./reasons.ts"
@@ -35,10 +37,13 @@ export function mayAssignEarly(
 /** The reason that `status` shows, given the one of the placement. */
 export function shownReason(
   node: ServiceState,
-  { assignment }: ServiceRecord,
+  { service, assignment }: ServiceRecord,
   planned: Reason | undefined,
   now: Instant,
 ): Reason | undefined {
+  // A silent site may still be taking writes, so there may be no loss to accept.
+  if (planned?.code === "data-elsewhere" && mayBeHeldElsewhere(node, service, now))
+    return { code: "no-ticket" }
   if (hasQuorum(node, now)) return planned
   if (planned === undefined && assignment?.unfenced !== undefined)
     return awaitsOnlyOldLeases(node, now)

@@ -56,7 +56,7 @@ export type Exclusion =
   | CheckExclusion
   | DataFlaw
   | { readonly code: "awaiting-sites"; readonly sites: readonly SiteId[] }
-  | { readonly code: "awaiting-nodes"; readonly nodes: readonly string[] }
+  | { readonly code: "awaiting-nodes" | "conflicting-data"; readonly nodes: readonly string[] }
 
 /** Why a node's data is refused (SPEC RS37). `source` is who remembers the mark. */
 export type DataFlaw =
@@ -164,9 +164,8 @@ const fixedExclusions = {
   leaving: "is shutting down",
   "being-removed": "is being removed",
   "being-fenced": "is about to be fenced",
-  // Release 0.2.0 looks for this sentence and the next one.
+  // Release 0.2.0 looks for this sentence.
   standby: "is in standby",
-  "conflicting-data": "is not the only node with data, and none was a primary",
   "stop-unconfirmed": "has not confirmed that it is stopped",
   "not-in-sync": "may lack acknowledged writes",
   "not-replicating": "is not replicating from the primary",
@@ -198,6 +197,9 @@ function exclusionText(exclusion: Exclusion): string {
       return `is unable: ${exclusion.detail}`
     case "awaiting-sites":
       return `is waiting to learn whether ${exclusion.sites.join(" and ")} has newer data`
+    // Release 0.2.0 looks for the first clause.
+    case "conflicting-data":
+      return `is not the only node with data, and none was a primary (data is on ${exclusion.nodes.join(" and ")})`
     case "awaiting-nodes":
       return `is waiting for the replication position of ${exclusion.nodes.join(" and ")}`
     default:

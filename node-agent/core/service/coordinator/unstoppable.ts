@@ -51,7 +51,7 @@ function blockerOf(node: ServiceState, view: View, service: ServiceConfig, now: 
 }
 
 /** Whether a device can fence the member, and the others then still have quorum. */
-function canBeSpared(node: ServiceState, view: View, member: NodeId): boolean {
+export function canBeSpared(node: ServiceState, view: View, member: NodeId): boolean {
   if (!hasDevice(node, member)) return false
   const rest = view.voters.filter((voter) => voter !== member)
   const standing = siteStanding(layoutsOf(node, view), rest).kind

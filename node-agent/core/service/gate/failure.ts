@@ -14,7 +14,7 @@ export function onGateChanged(
   const was = node.gate
   node.gate = missing === undefined ? "ready" : "missing"
   node.gateFault = missing === undefined ? undefined : { reason: missing, blocks }
-  if (node.gate !== was)
+  if ((was === "missing") !== (node.gate === "missing"))
     report(step, missing === undefined ? "gate-restored" : "gate-missing", node.self.name, missing ?? "")
   for (const service of node.config.services) {
     const obstacle = gateObstacle(node, service)

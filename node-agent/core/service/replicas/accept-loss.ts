@@ -3,26 +3,15 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
 import { keepsInSyncSets, scopesSets, sharesMarks } from "../../../../protocol/version.ts"
-import { beginAct, endAct } from "../../quorum/view.ts"
 import { ringVersion } from "../../ring/token.ts"
 import { type Refusal, refused } from "../../step/effects.ts"
 import type { OperatorCommand } from "../../step/events.ts"
 import { nameOf } from "../../step/step.ts"
-import {
-  isWithoutTicket,
-  newestSet,
-  orderedMove,
-  siteOf,
-  sitesReporting,
-} from "../../ticket/in-sync-sites.ts"
+import { isWithoutTicket, newestSet, siteOf, sitesReporting } from "../../ticket/in-sync-sites.ts"
 import { isInReach } from "../../ticket/ticket-lease.ts"
-import { candidacyOf } from "../coordinator/candidates.ts"
-import { orderOwnCommand } from "../coordinator/fencing.ts"
 import type { Reason } from "../coordinator/reasons.ts"
-import { lostByMove, maintenanceObstacle } from "../plan/targets.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { dataComparedOn, positionOf } from "./candidates.ts"
-import { hasLostData } from "./handover.ts"
 import { isEmpty } from "./set-scope.ts"
 import { currentAssignment, noSet } from "./sets.ts"
 
@@ -85,25 +74,6 @@ export function lossNow(
     ...consent,
     ...(isFinal && { ifComplete }),
     set: newestSet(node, service)?.number ?? noSet,
-  }
-}
-
-/** Coordinator: a holder without the data moves the ticket to the site that has accepted the loss. */
-export function moveAfterLoss(step: ServiceStep): void {
-  const { node, now } = step
-  for (const service of node.config.services) {
-    const [to] = service.replicas === true ? sitesReporting(node, service, "acceptedFor") : []
-    if (to === undefined) continue
-    const { name, ticket } = service
-    const situation = candidacyOf(node, name, now)
-    const isDue =
-      situation !== undefined &&
-      orderedMove(node, ticket) === undefined &&
-      hasLostData(node, situation) &&
-      (maintenanceObstacle(node, ticket) ?? lostByMove(node, ticket, to, now)) === undefined
-    const act = `move-after-loss:${name}`
-    if (isDue && beginAct(node, act)) orderOwnCommand(step, { kind: "ticket-move", ticket, to })
-    if (!isDue && node.view?.underWay.has(act)) endAct(node, act)
   }
 }
 

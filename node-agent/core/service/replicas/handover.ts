@@ -10,6 +10,7 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import { elapsed, type Instant, millis, type NodeId, type SiteId } from "../../../../protocol/units.ts"
 import { isHeld } from "../../configuration/holds.ts"
 import type { View } from "../../quorum/state.ts"
+import { beginAct, endAct } from "../../quorum/view.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import type { Ability } from "../../step/replica.ts"
@@ -20,8 +21,10 @@ import {
   isWithoutTicket,
   lacksData,
   newestSet,
+  orderedMove,
   primaryElsewhere,
   sendHeartbeatNow,
+  sitesReporting,
 } from "../../ticket/in-sync-sites.ts"
 import { isTermsOpen } from "../../ticket/open-terms.ts"
 import { otherSitesOf } from "../../ticket/set-voters.ts"
@@ -30,11 +33,13 @@ import type { TicketState } from "../../ticket/state.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
 import { isLossAccepted, unheardSites } from "../../ticket/words.ts"
 import { type Candidacy, candidacyOf, noNodeAble, obstacleBesideData } from "../coordinator/candidates.ts"
+import { orderOwnCommand } from "../coordinator/fencing.ts"
 import type { Reason } from "../coordinator/reasons.ts"
 import { yieldsForDisk } from "../plan/failing-disk.ts"
+import { lostByMove, maintenanceObstacle } from "../plan/targets.ts"
 import { hasLasted } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
-import { awaitedPositions, dataOn, positionOf, startedWithin } from "./candidates.ts"
+import { awaitedPositions, dataOn, firstSites, positionOf, startedWithin } from "./candidates.ts"
 import { isEmpty } from "./set-scope.ts"
 import { currentAssignment, standingsHere } from "./sets.ts"
 
@@ -173,7 +178,7 @@ function standingBackSince(
 }
 
 /** Whether this site holds the ticket, and has no member with the data of the newest set (SPEC RS17.3). */
-export function hasLostData(node: ServiceState, situation: Candidacy): boolean {
+function hasLostData(node: ServiceState, situation: Candidacy): boolean {
   const { service, record, view, now } = situation
   if (isAssigned(record, view) || isWithoutTicket(node, service) || isLossAccepted(node, service))
     return false
@@ -233,4 +238,44 @@ export function whyLeftToSilentSite(
     (id) => situation.view.phases.get(id)?.get(service.name)?.phase !== "stopped",
   )
   return isStarting || isHandedOver(node, service, now) ? undefined : noNodeAble(node, situation)
+}
+
+/** Coordinator: a holder without the data moves the ticket to where the service can start. */
+export function moveToData(step: ServiceStep): void {
+  const { node, now } = step
+  for (const { name, ticket, replicas } of node.config.services) {
+    if (replicas !== true || !needsTicket(node, ticket)) continue
+    const situation = candidacyOf(node, name, now)
+    const to = situation && (siteAfterLoss(node, situation) ?? siteOfFirstStart(node, situation))
+    const isDue =
+      to !== undefined &&
+      orderedMove(node, ticket) === undefined &&
+      (maintenanceObstacle(node, ticket) ?? lostByMove(node, ticket, to, now)) === undefined
+    const act = `move-to-data:${name}`
+    if (isDue && beginAct(node, act)) orderOwnCommand(step, { kind: "ticket-move", ticket, to })
+    if (!isDue && node.view?.underWay.has(act)) endAct(node, act)
+  }
+}
+
+/** The site that has accepted the loss of this holder's data (SPEC RS17.3). */
+function siteAfterLoss(node: ServiceState, situation: Candidacy): SiteId | undefined {
+  const [to] = sitesReporting(node, situation.service, "acceptedFor")
+  return to !== undefined && hasLostData(node, situation) ? to : undefined
+}
+
+/** The other site with the data of a new service, if the ticket's other data is there too (SPEC RS21.5). */
+function siteOfFirstStart(node: ServiceState, situation: Candidacy): SiteId | undefined {
+  const { service, now } = situation
+  if (newestSet(node, service) !== undefined || isWithoutTicket(node, service)) return undefined
+  const sites = firstSites(node, situation)
+  if (sites.includes(node.self.site) || isPaused(node, situation)) return undefined
+  const hasData = (each: ServiceConfig, site: SiteId): boolean => {
+    if (each.ticket !== service.ticket || each.replicas !== true) return true
+    if (newestSet(node, each) !== undefined) return hasDataAt(node, each, site)
+    const other = candidacyOf(node, each.name, now)
+    return other !== undefined && firstSites(node, other).includes(site)
+  }
+  return sites.find(
+    (site) => isHeard(node, site) && node.config.services.every((each) => hasData(each, site)),
+  )
 }

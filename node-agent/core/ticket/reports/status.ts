@@ -1,6 +1,13 @@
 /** Who holds a ticket, as far as this node knows. For operators only. */
-import { elapsed, type Instant, remaining, type SiteId } from "../../../../protocol/units.ts"
+import {
+  elapsed,
+  type Instant,
+  remaining,
+  type ServiceName,
+  type SiteId,
+} from "../../../../protocol/units.ts"
 import { ticketLease } from "../../../../protocol/witness/lease.ts"
+import { isHeard } from "../in-sync-sites.ts"
 import type { TicketState, TicketsState } from "../state.ts"
 import { holdsTicket, ticketUntil, votesStatus } from "../votes.ts"
 
@@ -56,4 +63,13 @@ function isVacant(node: TicketsState, state: TicketState, now: Instant): boolean
   if (state.otherSeen !== undefined && elapsed(state.otherSeen, now) < mandateTtl + wanSilent) return false
   const watch = node.witness.watches.get(ticketLease(state.ticket))
   return watch === undefined || elapsed(watch.since, now) > (watch.lease?.ttl ?? voiceTtl)
+}
+
+/** Whether a site that is not heard may still renew the service's ticket at the witness. */
+export function mayBeHeldElsewhere(node: TicketsState, service: ServiceName, now: Instant): boolean {
+  const ticket = node.config.services.find(({ name }) => name === service)?.ticket
+  const state = ticket && node.tickets.get(ticket)
+  if (state === undefined || node.config.witness === undefined) return false
+  const hasSilentSite = [...node.sites.keys()].some((site) => !isHeard(node, site))
+  return hasSilentSite && holderHeard(node, state) === undefined && !isVacant(node, state, now)
 }

@@ -1,0 +1,57 @@
+/** A standby site that cannot do without a node leaves its fencing to the ticket's holder (SPEC S39.5). */
+
+import { winsTicket } from "../../../../protocol/configuration/votes.ts"
+import type { Instant, ServiceName, SiteId } from "../../../../protocol/units.ts"
+import { isInMaintenance } from "../../replicated/apply.ts"
+import type { Stray } from "../../step/standby.ts"
+import { isHeard } from "../../ticket/in-sync-sites.ts"
+import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
+import { fenceNodes, vouchedNow } from "../coordinator/fencing.ts"
+import { isRunning, strayOn } from "../coordinator/stuck.ts"
+import { canBeSpared } from "../coordinator/unstoppable.ts"
+import { hasOwnerElsewhere } from "../dual-active.ts"
+import { sitesOfTicket } from "../replicas/readiness.ts"
+import type { ServiceState, ServiceStep } from "../state.ts"
+
+/** For the coordinator's heartbeat. */
+export function indispensableStray(node: ServiceState): Stray | undefined {
+  const { view, config } = node
+  if (view === undefined) return undefined
+  for (const service of config.services) {
+    const member = strayOn(node, view, service)
+    if (member !== undefined && hasOwnerElsewhere(node, service) && !canBeSpared(node, view, member))
+      return { service: service.name, node: member, incarnation: view.incarnations.get(member) ?? 0 }
+  }
+  return undefined
+}
+
+/** Called in each step of a coordinator with quorum. */
+export function fenceStrayElsewhere(step: ServiceStep): void {
+  const { node, now } = step
+  for (const { site, silent, stray } of node.sites.values()) {
+    // A report about an earlier start must not power off a node that has rebooted.
+    if (stray === undefined || silent || vouchedNow(node, stray.node).incarnation > stray.incarnation)
+      continue
+    // One site at a time, because each takes its votes with it.
+    if (runsHere(node, stray.service) && keepsTicketsWithout(node, site, now))
+      return fenceNodes(step, [stray.node])
+  }
+}
+
+function runsHere({ config, view, ordered }: ServiceState, name: ServiceName): boolean {
+  const service = config.services.find((each) => each.name === name)
+  return (
+    service !== undefined && view !== undefined && isRunning(view, service) && !isInMaintenance(ordered, name)
+  )
+}
+
+function keepsTicketsWithout(node: ServiceState, lost: SiteId, now: Instant): boolean {
+  const hasWitness = node.health.uplink === "ok" && node.witness.quarantine === undefined
+  return [...node.tickets.values()].every((state) => {
+    if (!needsTicket(node, state.ticket) || !holdsTicket(node, state, now)) return true
+    const voters = sitesOfTicket(node, state.ticket).filter(
+      (site) => site === node.self.site || (site !== lost && isHeard(node, site)),
+    )
+    return winsTicket(node.config, state.ticket, voters, hasWitness)
+  })
+}
