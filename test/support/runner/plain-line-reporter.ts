@@ -4,7 +4,9 @@
  * failed one. A file or suite that fails outside its tests is treated as one failure, and so does an error outside every file.
  * A run in which no test ran is a failed run.
  */
+
 import type { Reporter, SerializedError, TestModule, Vitest } from "vitest/node"
+import { isLongRun } from "../long-run.ts"
 
 const slowestMax = 10
 /** Times below this are not reported, in milliseconds. */
@@ -32,6 +34,17 @@ export class PlainLineReporter implements Reporter {
       if (outcome.failed > 0 || outcome.passed === 0) process.exitCode ||= 1
       process.stdout.write(`${linesOf(outcome).join("\n")}\n`)
     })
+  }
+
+  /** Vitest prints errors at the end, which may be an hour away. */
+  onTestModuleEnd(module: TestModule): void {
+    if (!isLongRun) return
+    const errors = [
+      ...[module, ...module.children.allSuites()].flatMap((each) => each.errors()),
+      ...[...module.children.allTests("failed")].flatMap((each) => each.result().errors ?? []),
+    ]
+    for (const { stack, message, diff = "" } of errors)
+      process.stdout.write(`error in ${module.relativeModuleId}: ${stack ?? message}\n${diff}\n`)
   }
 
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly SerializedError[]): void {
