@@ -47,7 +47,9 @@ export function operatorOf(lab: Lab) {
   /** Each running service as `name owner preference`. */
   const placement = async (node: string) =>
     (await lab.presentStatusOf(lab.agent(node))).services
-      .filter(({ state, reason }) => state === "running" && reason === undefined)
+      .filter(
+        ({ state, reason_code: why }) => state === "running" && (why === undefined || why === "maintenance"),
+      )
       .map(({ name, owner, preferred = "-" }) => `${name} ${owner} ${preferred}`)
       .sort()
   const healthy = () =>

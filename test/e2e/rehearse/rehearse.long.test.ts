@@ -200,6 +200,7 @@ describe("an operator's command while the services are at the other site", () =>
 
   it.each([
     ["n1", "maintenance on", "maintenance off", ["job s1 -", "ledger s1 -"]],
+    ["n1", "maintenance on --this-site", "maintenance off", ["job s1 -", "ledger s1 -"]],
     ["s1", "service stop job", "service start job", ["ledger s1 -"]],
   ])("leaves the ticket there: on %s, %s", async (node, command, undo, expected) => {
     if (lab.owner().node === "s1") await run("s1", "ticket move main north")
