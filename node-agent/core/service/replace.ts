@@ -21,6 +21,9 @@ export function followServices(step: ServiceStep, before: ClusterConfig): void {
   for (const { service, epoch, right } of node.activations.values())
     if (!stays(service) && epoch !== undefined && right !== undefined)
       effects.push({ kind: "write-lease", service, epoch, deadline: undefined })
+  node.added = node.config.services
+    .map(({ name }) => name)
+    .filter((name) => node.added?.includes(name) || !node.activations.has(name))
   node.activations = new Map(
     node.config.services.map(({ name }) => {
       const known = stays(name) ? node.activations.get(name) : undefined

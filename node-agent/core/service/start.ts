@@ -30,6 +30,7 @@ export function startServices(
     deadDevices: new Map(),
     gateFault: undefined,
     hasLeftovers: undefined,
+    added: undefined,
     firewall: undefined,
     expected: undefined,
     pointers: undefined,
