@@ -1,5 +1,7 @@
 /** The verbs behind `service restart`, `reinit` and `remove`, and a restart by hand (SPEC PG17, PG18). */
+
 import { basename, dirname, join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
 import { reasonOf } from "../../../../protocol/result.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
 import type { DriverContext, Right } from "../../context.ts"
@@ -21,6 +23,9 @@ import { cancellable } from "../verbs.ts"
 import type { Work } from "../work.ts"
 import { PendingRestart } from "./pending.ts"
 import { asOperators } from "./settings-lines.ts"
+
+/** Time in ms in which `pg_ctlcluster start` probes the server, and would take a restart for a failure. */
+const startCheckTime = 3_000
 
 interface Parts {
   readonly instance: Instance
@@ -96,6 +101,9 @@ export class PostgresqlOperations implements Operations {
       if (instance.settings().phase === "replica") return
       if (!(await isReplica(instance))) throw new Error("it fails its checks")
       if (await this.#isFit()) return instance.change({ phase: "replica", source: "" })
+      const { pid } = instance
+      await sleep(startCheckTime, undefined, { signal })
+      if (instance.pid !== pid) throw new Error("it was stopped again")
       await instance.shutDown(signal)
       await instance.start(signal)
     })
