@@ -41,7 +41,9 @@ const other = (node: string): string => (node === "a1" ? "a2" : "a1")
 const activeText = (): Promise<string> => fetchConfigurationText(lab.agent("a1").node.runtimeDirectory)
 
 async function run(line: string): Promise<string> {
-  const ended = await start(line).ended
+  // Some commands read the data directory of their own machine.
+  const ended = await startCommand(workplace.program, lab.agent("a1"), line, lab.machines.of("a1").inside)
+    .ended
   expect(ended.status, ended.output).toBe(0)
   return ended.output
 }

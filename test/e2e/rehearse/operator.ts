@@ -28,9 +28,10 @@ export function flag(
   }
 }
 
-export function startCommand(program: string, { node }: Agent, line: string) {
+export function startCommand(program: string, { node }: Agent, line: string, inside: readonly string[] = []) {
   const words = [...line.split(" "), "--runtime-dir", node.runtimeDirectory]
-  const child = spawn(process.execPath, [program, ...words], { detached: true })
+  const [first = "", ...rest] = [...inside, process.execPath, program, ...words]
+  const child = spawn(first, rest, { detached: true })
   let output = ""
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (part) => (output += part))
   const ended = new Promise<{ status: number | null; output: string }>((resolve) =>

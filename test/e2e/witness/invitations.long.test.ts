@@ -94,7 +94,7 @@ it("join changes nothing if only the new node cannot reach the witness, and brin
   await machines.must("a2", `ip route add prohibit ${addresses.own}`)
   await refused("a2", join, 1, "a1 reaches the witness, but this machine does not")
   expect((await machines.on("a2", "ls /etc/quorumbeat/node.key")).status).not.toBe(0)
-  expect(await machines.must("a1", "cat /etc/quorumbeat/cluster.toml")).not.toContain("a2")
+  expect(await machines.must("a1", "cat /etc/quorumbeat/cluster.toml")).not.toContain('"a2"')
   await machines.must("a2", `ip route del prohibit ${addresses.own}`)
   expect(await machines.must("a2", join)).toMatch(/witness +ok/)
   expect(await machines.must("a2", `stat -c %a ${saved}`)).toBe("600\n")
