@@ -9,7 +9,7 @@ import { accepted, type Plain, parse, service, sitesOf, witness } from "../../su
 import { change } from "../../support/configurations.ts"
 import { readDocument } from "../faults/documents.ts"
 import { World } from "../world/world.ts"
-import { ledger, setAt } from "./setup.ts"
+import { acceptLoss, ledger, setAt } from "./setup.ts"
 
 /** Data that no primary of the cluster has written. */
 function own(length: number): Data {
@@ -189,6 +189,36 @@ describe("at two sites", () => {
     cluster.world.run(60_000)
     expect(cluster.world.active(ledger)).toEqual([4])
     expect(cluster.world.violations).toEqual([])
+  })
+
+  test("[RS18] a node at the other site that has given no position does not count as empty", () => {
+    const cluster = new Cluster({ north: 1, south: 1 })
+    const { world } = cluster
+    cluster.put(undefined, own(5))
+    const pass = world.event.bind(world)
+    const details = { kind: "details", details: { timeline: 1 } } as const
+    world.event = (id, event) =>
+      pass(
+        id,
+        id === 2 && event.kind === "replica-told" && event.told.kind === "position"
+          ? { ...event, told: details }
+          : event,
+      )
+    world.run(60_000)
+    expect(world.active(ledger)).toEqual([])
+    expect(shownAt(world, 1)?.reason).toContain("waiting for the replication position of n2")
+  })
+
+  test("[RS17] while the service is stopped, an operator can choose the data of the other site", () => {
+    const { world } = new Cluster({ north: 1, south: 1 }).run()
+    world.command(1, { kind: "service-stop", service: ledger })
+    world.run(5_000)
+    acceptLoss(world, 2)
+    world.run(10_000)
+    world.command(2, { kind: "service-start", service: ledger })
+    world.run(30_000)
+    expect(world.active(ledger)).toEqual([2])
+    expect(world.violations).toEqual([])
   })
 
   test("[RS18] a conflict names the nodes that have data", () => {

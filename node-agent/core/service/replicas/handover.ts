@@ -177,11 +177,12 @@ function standingBackSince(
   return isBack || elapsed(stoodBackAt, now) >= standsBackFor ? undefined : stoodBackAt
 }
 
-/** Whether this site holds the ticket, and has no member with the data of the newest set (SPEC RS17.3). */
-function hasLostData(node: ServiceState, situation: Candidacy): boolean {
+/** Whether this holder lacks the data of the newest set, or an operator has stopped it (SPEC RS17.3). */
+function yieldsData(node: ServiceState, situation: Candidacy): boolean {
   const { service, record, view, now } = situation
   if (isAssigned(record, view) || isWithoutTicket(node, service) || isLossAccepted(node, service))
     return false
+  if (record.wanted === "stopped") return true
   const awaited = awaitedPositions(node, situation)
   const isLost = (id: NodeId) => {
     const position = positionOf(node, situation, id)
@@ -208,7 +209,7 @@ export function abilityOf(node: ServiceState, service: ServiceConfig, now: Insta
     isPaused: isPaused(node, situation) ? true : undefined,
     seeksFor: state?.handover !== undefined && state.gainedAt !== undefined ? number : undefined,
     readyFor: isReady ? number : undefined,
-    lostFor: hasLostData(node, situation) ? number : undefined,
+    lostFor: yieldsData(node, situation) ? number : undefined,
     acceptedFor: isLossAccepted(node, service) ? number : undefined,
     standings: standingsHere(node, service, primaryElsewhere(node, service)?.epoch ?? ""),
   }
@@ -260,7 +261,7 @@ export function moveToData(step: ServiceStep): void {
 /** The site that has accepted the loss of this holder's data (SPEC RS17.3). */
 function siteAfterLoss(node: ServiceState, situation: Candidacy): SiteId | undefined {
   const [to] = sitesReporting(node, situation.service, "acceptedFor")
-  return to !== undefined && hasLostData(node, situation) ? to : undefined
+  return to !== undefined && yieldsData(node, situation) ? to : undefined
 }
 
 /** The other site with the data of a new service, if the ticket's other data is there too (SPEC RS21.5). */
