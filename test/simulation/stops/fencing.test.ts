@@ -4,8 +4,9 @@ import { expect, test } from "vitest"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { nodeId, serviceName, ticketName } from "../../../protocol/units.ts"
-import { service } from "../../support/config-builder.ts"
-import { configOf } from "../../support/layouts.ts"
+import { type Plain, service, sitesOf, witness } from "../../support/config-builder.ts"
+import { change, changeableWorld } from "../../support/configurations.ts"
+import { configOf, selfLease } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"
 import { cutOffOwner, fencedJob } from "./fencing.ts"
 
@@ -84,6 +85,26 @@ test("[S39] a holder that needs the standby site's vote shows its stray, and doe
   expect(statusOf(world.core(1), localTime(world.host(1), world.now)).services[0]?.unstopped_at).toBe("south")
 })
 
+test("[S2] a service that is added after a site failover gets no healthy node powered off", () => {
+  const file = (version: number, ...added: readonly Plain[]): Plain => ({
+    ...{ ...sitesOf({ north: 1, south: 1 }), version, witness },
+    ticket: [{ name: "main", sites: ["north", "south"] }],
+    fence: [{ name: "power", agent: "fence_apc", nodes: ["n1", "n2"] }],
+    service: [service("ledger", selfLease), ...added],
+  })
+  const world = changeableWorld(file(1), 3)
+  world.start()
+  world.run(15_000)
+  world.powerOff(1)
+  expect(world.runUntil(() => world.active("ledger").includes(2), 120_000)).toBe(true)
+  world.start(1)
+  world.run(60_000)
+  expect(change(world, 2, file(2, service("job", { proof: "operator" })))).toContain("is active")
+  world.run(30_000)
+  expect(world.active("job")).toEqual([2])
+  expect(world.host(1).node).toBeDefined()
+})
+
 test("[H21] the other site shows that a removed service does not stop", () => {
   const { world } = twoSites()
   const { id, config } = world.host(5)
@@ -101,14 +122,16 @@ test("[S41] a site that regains its ticket starts nothing under the other site's
   const [caller = 0] = standby
   for (const id of home) world.powerOff(id)
   expect(world.runUntil(() => world.core(caller).fenceCalls.length === 3, 120_000)).toBe(true)
-  world.start(...home)
+  // One node stays off, so the job stays blocked, and the ticket may move.
+  world.start(...home.slice(0, 2))
   world.run(8_000)
   const [back = 0] = home
   const ticket = ticketName("main")
   world.command(caller, { kind: "ticket-move", ticket, to: world.core(back).self.site })
   expect(world.runUntil(() => world.core(back).tickets.get(ticket)?.epoch !== 0, 15_000)).toBe(true)
   world.run(2_000)
-  for (const id of standby) world.command(back, { kind: "fence-confirm", node: nodeId(id) })
+  for (const id of [...standby, ...home.slice(2)])
+    world.command(back, { kind: "fence-confirm", node: nodeId(id) })
   world.run(5_000)
   expect(world.active("job")).toEqual([])
 })

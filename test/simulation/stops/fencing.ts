@@ -60,7 +60,32 @@ function getsNoService(world: World): string | undefined {
   return runs(world) ? "node 1 got the service with a call in flight" : undefined
 }
 
+/** North is cut off until south has the ticket. Its owner cannot stop the job at first. */
+const siteReturns: Schedule = {
+  layout: "2x1",
+  config: { timings: calmRing, service: [service("job", { proof: "operator" })] },
+  play(config) {
+    const world = new World(config, { seed: 3 })
+    world.start()
+    world.runUntil(() => runs(world), 30_000)
+    world.run(5_000)
+    world.services.stopFailing.add("1:job")
+    world.cut(1, 2)
+    world.cut(1, "@witness")
+    world.run(60_000)
+    world.kill(1)
+    world.start(1)
+    world.heal()
+    world.run(30_000)
+    if (world.host(2).running.size > 0) return "south started the job beside north's"
+    world.services.stopFailing.clear()
+    const isStarted = world.runUntil(() => world.active("job").join() === "2", 30_000)
+    return world.violations[0] ?? (isStarted ? undefined : "the job stayed blocked")
+  },
+}
+
 export const fenceSchedules = {
+  "site-returns": siteReturns,
   "returns-during-fence-delay": schedule({ wait: fenceDelay }, (world) => {
     world.heal()
     return staysOn(world)
@@ -90,6 +115,12 @@ export const fenceSchedules = {
 const coordinator = "node-agent/core/service/coordinator"
 
 export const fenceMutations: readonly Mutation[] = [
+  {
+    name: "cleared-while-running",
+    rule: "[S2] a site clears its nodes only when all have stopped the service",
+    patches: [patch("node-agent/core/service/strays/cleared.ts", "isStoppedHere(node, service)", "true")],
+    shown: { by: "schedule", schedule: "site-returns" },
+  },
   {
     name: "fence-without-permit",
     rule: "[S40] a request to fence is dropped when its reason or its right has ended",

@@ -16,7 +16,7 @@ import { isInMaintenance } from "../../replicated/apply.ts"
 import { isConfirmedOff } from "../../replicated/confirmations.ts"
 import { fencedAfter } from "../../step/service-terms.ts"
 import { nameOf } from "../../step/step.ts"
-import { isDataLost, siteOf } from "../../ticket/in-sync-sites.ts"
+import { isDataLost, isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { oldTermsOf } from "../../ticket/open-terms.ts"
 import type { TicketState } from "../../ticket/state.ts"
 import { holdsTicket, isForeignTicket, needsTicket } from "../../ticket/votes.ts"
@@ -32,6 +32,7 @@ import { preparationOf } from "../replicas/preparation.ts"
 import { currentAssignment } from "../replicas/sets.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
+import { isCleared } from "../strays/cleared.ts"
 import { candidacyOf, failbackOf, noNodeAble, type Round, targetOf } from "./candidates.ts"
 import { isOperatorNeeded } from "./fencing.ts"
 import type { Reason, RevokeReason } from "./reasons.ts"
@@ -242,7 +243,13 @@ function assignWhenFenced(node: ServiceState, situation: Situation, target: Node
   const open = suspects
     .filter((suspect) => !vouched?.includes(suspect))
     .filter((suspect) => !isConfirmedOff(node.ordered, situation.record, situation.ticket, suspect))
-  return open.length === 0 ? { kind: "assign", node: target } : { kind: "blocked", nodes: open }
+    .filter((suspect) => !isCleared(node, service, situation.ticket, suspect))
+  const [first] = open
+  if (first === undefined) return { kind: "assign", node: target }
+  // Nodes that are up report on a new service as soon as they have probed it.
+  return node.added?.includes(service.name) && open.every((id) => isPresentElsewhere(node, id))
+    ? hold({ code: "stop-unconfirmed", node: nameOf(node, first) })
+    : { kind: "blocked", nodes: open }
 }
 
 /**

@@ -1,0 +1,63 @@
+/** A site that reports a service as stopped on all its nodes needs no fencing for it (SPEC S2.6). */
+
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { Instant, NodeId } from "../../../../protocol/units.ts"
+import type { SiteMessage } from "../../link/site-messages.ts"
+import { hasQuorum } from "../../quorum/rights.ts"
+import { haveSameConfiguration, markOf } from "../../ring/marks.ts"
+import { isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
+import { oldTermsOf } from "../../ticket/open-terms.ts"
+import type { RemoteSite, TicketState } from "../../ticket/state.ts"
+import { assignsNothingThrough } from "../../ticket/words.ts"
+import { currentAssignment } from "../replicas/sets.ts"
+import type { ServiceState } from "../state.ts"
+
+type Heartbeat = SiteMessage & { readonly kind: "heartbeat" }
+
+/** For the coordinator's heartbeat. Services with other fencing methods only have to wait. */
+export function clearedServices(node: ServiceState, now: Instant): Heartbeat["cleared"] {
+  const entries = [...node.tickets.values()].flatMap((ticket) => {
+    const of = node.config.services.flatMap((service, position) =>
+      service.ticket === ticket.ticket && service.proof.kind === "operator" && isStoppedHere(node, service)
+        ? [position]
+        : [],
+    )
+    return of.length === 0 ? [] : { through: assignsNothingThrough(node, ticket), of }
+  })
+  return entries.length > 0 && hasQuorum(node, now) && haveSameConfiguration(node) ? entries : undefined
+}
+
+/** A start follows its assignment, and is reported only afterwards. */
+function isStoppedHere(node: ServiceState, { name, nodes }: ServiceConfig): boolean {
+  const { view, ordered, self } = node
+  const record = ordered.services.find(({ service }) => service === name)
+  if (view === undefined || record === undefined) return false
+  if (view.assigning.has(name) || currentAssignment(record, view) !== undefined) return false
+  return nodes
+    .filter((id) => siteOf(node, id) === self.site)
+    .every((id) => view.members.includes(id) && view.phases.get(id)?.get(name)?.phase === "stopped")
+}
+
+/** Positions in another configuration may mean other services. */
+export function clearedIn(node: ServiceState, { cleared, checksum }: Heartbeat): RemoteSite["cleared"] {
+  if (!Array.isArray(cleared) || checksum !== markOf(node).checksum) return undefined
+  return new Map(
+    node.config.services.flatMap(({ name }, position) => {
+      const entry = cleared.find(({ of }) => of.includes(position))
+      return entry === undefined ? [] : [[name, entry.through] as const]
+    }),
+  )
+}
+
+export function isCleared(
+  node: ServiceState,
+  service: ServiceConfig,
+  ticket: TicketState,
+  id: NodeId,
+): boolean {
+  const site = node.sites.get(siteOf(node, id) ?? node.self.site)
+  // The report must be from since the site was last silent, and about the present definition.
+  if (site?.reported !== true || site.agreedOn !== markOf(node).checksum) return false
+  if (!isPresentElsewhere(node, id) || oldTermsOf(node, service) !== undefined) return false
+  return (site.cleared?.get(service.name) ?? -1) >= ticket.epoch
+}
