@@ -7,6 +7,7 @@ import { judge, reasonsOf } from "../../../node-agent/verdict/verdict.ts"
 import { nodeId, siteId, ticketName } from "../../../protocol/units.ts"
 import type { Described } from "../../../worker/cluster/dashboard/described.ts"
 import type { Overview } from "../../../worker/dashboard/overview.ts"
+import { waitFor } from "../../support/cluster/waiting.ts"
 import { quickSites, twoByTwo, useLab } from "../lab.ts"
 import { useRelease } from "../upgrades/release.ts"
 
@@ -66,7 +67,12 @@ it("[A2] [W16] follows the verdict of the site that runs the service, which send
   const counters = async () => JSON.parse(await ask()).quota.posts
   const before = await counters()
   await expect.poll(counters, polling).toBeGreaterThanOrEqual(before + 2)
-  expect((await described()).verdict?.age_ms).toBeLessThan(45_000)
+  // A post with a new event may have no verdict, which the next keepalive then brings (SPEC A2.5).
+  const age = await waitFor(
+    { what: "a verdict", limit: 45_000, interval: 500 },
+    async () => (await described()).verdict?.age_ms,
+  )
+  expect(age).toBeLessThan(45_000)
 
   const owner = lab.ownerAgent()
   const spare = lab.neighbour(owner)
