@@ -200,6 +200,11 @@ export function isManaged(text: string): boolean {
   return text.includes(waitsForName)
 }
 
+/** Whether release 0.2.0 wrote the file last. Later ones end their lines with the overrides. */
+export function predatesTimelines(text: string): boolean {
+  return text.lastIndexOf(waitsForName) > text.lastIndexOf(copyOf("primary_slot_name"))
+}
+
 /** The value of `synchronous_standby_names` in the file. */
 export function awaitedIn(text: string): string | undefined {
   return valuesOf(text).get("synchronous_standby_names")

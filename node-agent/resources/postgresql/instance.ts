@@ -2,6 +2,7 @@
  * One PostgreSQL server on this node: its data directory, settings, processes and a connection to it. The
  * other files in this folder implement the verbs on top of it.
  */
+
 import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
@@ -20,6 +21,7 @@ import {
   hasOverrides,
   isManaged,
   isSetInFile,
+  predatesTimelines,
   type ServerFacts,
   withAgentSettings,
 } from "./agent-settings.ts"
@@ -44,7 +46,7 @@ import { readControlFile } from "./standby/control-file.ts"
 import { dropMisleadingHistories, Launcher } from "./standby/launch.ts"
 import { LocalWal } from "./standby/local-wal.ts"
 import { primaryLimits, recoveryOverrides } from "./standby/recovery-settings.ts"
-import { noteForeignTimeline } from "./standby/timelines.ts"
+import { forgetTimelines, noteForeignTimeline } from "./standby/timelines.ts"
 import { until } from "./until.ts"
 import { limited } from "./verbs.ts"
 
@@ -315,6 +317,7 @@ export class Instance {
 
   write(change: Partial<AgentSettings>): void {
     const around = this.#surroundings
+    if (predatesTimelines(this.settingsText)) forgetTimelines(this)
     let wasOverridden = false
     editOwned(this.owner, this.settingsFile, (text) => {
       wasOverridden = isManaged(text) && !hasOverrides(text, around)

@@ -88,7 +88,11 @@ export class RoleCheck {
 
   async #findPrimary(isHolding: () => boolean): Promise<RoleFinding> {
     const { phase } = this.#instance.settings()
-    if (phase === "replica") return { kind: "failed", reason: "it was promoted but never opened for writes" }
+    if (phase === "replica")
+      return {
+        kind: "failed",
+        reason: "it is a primary that the cluster has not opened, so its commits wait",
+      }
     const hang = await this.#disk.check(this.#instance)
     if (hang !== undefined) return { kind: "failed", reason: hang }
     // A killed control process left the server in this phase.

@@ -113,6 +113,13 @@ export function isVacant(data: string): boolean {
   return processes.length === 0
 }
 
+/** Until a killed postmaster is reaped, PostgreSQL takes the lock on its socket for valid. */
+export async function awaitReaping(data: string, signal: AbortSignal): Promise<void> {
+  const pid = Number.parseInt(readOwned(join(data, "postmaster.pid")) ?? "", 10)
+  for (let waited = 0; waited < exitTimeout && /^State:\s*Z/m.test(fileOf(pid, "status")); waited += poll)
+    await sleep(poll, undefined, { signal })
+}
+
 /** Process titles are not translated. They may have `cluster_name` before the kind, and a state after it. */
 const titles = {
   startup: /^postgres: (.*: )?startup *($|recovering |waiting)/,

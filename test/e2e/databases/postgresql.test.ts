@@ -398,7 +398,7 @@ describe("a replica", () => {
     process.kill(await processOf(a2, "checkpointer"), "SIGSTOP")
     a2.run("pg_ctl", "promote", "-D", a2.data)
     expect(await takesWrites(a2)).toBe(false)
-    const reason = "it was promoted but never opened for writes"
+    const reason = "it is a primary that the cluster has not opened, so its commits wait"
     expect(await a2.resource.monitor()).toEqual({ kind: "failed", reason })
     await a2.resource.stop(signal)
     await a1.resource.waitFor([], 0, signal)

@@ -1,6 +1,6 @@
 // Data that an operator has restored to an earlier time, with or without telling the cluster.
 import { execFileSync } from "node:child_process"
-import { readFileSync, rmSync, writeFileSync } from "node:fs"
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterEach, beforeEach, expect, it } from "vitest"
 import {
@@ -47,6 +47,15 @@ it("[PG21] restored data is below every floor until it has been promoted", async
   await a1.resource.start(signal)
   expect((await a1.resource.position()).epoch).toBe("0.0.2.1")
   expect(a1.resource.notes()).not.toContainEqual(expect.objectContaining({ topic: "promotion" }))
+})
+
+it("[PG21] a timeline that an agent of 0.2.0 has begun is not taken for a restore", async () => {
+  await restore(true)
+  await a1.resource.stop(signal)
+  // That release appends its own lines, and ignores the record of timelines.
+  appendFileSync(join(a1.data, "postgresql.auto.conf"), "quorumbeat.waits_for = ''\n")
+  await a1.resource.start(signal)
+  expect((await a1.resource.position()).epoch).toBe(first)
 })
 
 it.each([

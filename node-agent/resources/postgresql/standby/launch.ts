@@ -1,11 +1,12 @@
 /** Starts at most one postmaster on a data directory, and waits for its recovery. */
+
 import { existsSync } from "node:fs"
 import { join } from "node:path"
 import { elapsed } from "../../../../protocol/units.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
 import type { Instance } from "../instance.ts"
 import { removeOwned } from "../owner.ts"
-import { Activity, isVacant, runningServer, type SpawnedServer } from "../server.ts"
+import { Activity, awaitReaping, isVacant, runningServer, type SpawnedServer } from "../server.ts"
 import { until } from "../until.ts"
 import { endOf, historyFile } from "./wal.ts"
 
@@ -23,6 +24,7 @@ export class Launcher {
   /** Calls `spawn`, unless the server of an earlier start is still on its way. */
   async launch(spawn: () => SpawnedServer, signal: AbortSignal): Promise<void> {
     const { data, owner } = this.#instance
+    await awaitReaping(data, signal)
     await until(signal, () => {
       if (this.#instance.isRunning) return true
       if (this.#hasChild || !isVacant(data)) return undefined

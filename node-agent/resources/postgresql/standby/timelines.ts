@@ -9,7 +9,7 @@ import { existsSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { compareActivations } from "../../../core/replicated/activation-epoch.ts"
 import type { Instance } from "../instance.ts"
-import { editOwned, readOwned, withFile } from "../owner.ts"
+import { editOwned, readOwned, removeOwned, withFile } from "../owner.ts"
 import { readControlFile } from "./control-file.ts"
 import { endOf, formatPosition, historyFile, type Lineage } from "./wal.ts"
 
@@ -41,6 +41,11 @@ function store(instance: Instance, own: Lineage, entry: Entry): void {
     each === undefined ? [] : [`${each.kind} ${each.timeline} ${each.position} ${each.epoch}\n`],
   )
   editOwned(instance.owner, fileOf(instance), () => [...new Set(lines)].join(""))
+}
+
+/** Release 0.2.0 promotes without an entry, so its own timelines would look foreign. */
+export function forgetTimelines(instance: Instance): void {
+  removeOwned(instance.owner, fileOf(instance))
 }
 
 function provenBy(instance: Instance, own: Lineage): Entry | undefined {
