@@ -13,11 +13,12 @@ import {
 } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
-import { usageFailure } from "../../processes/output.ts"
+import { usageFailure, warn } from "../../processes/output.ts"
 import { membershipOf } from "../../verdict/membership.ts"
 import { agentOption, withAgent } from "../agent-client.ts"
 import { action, type Description } from "../command-line/description.ts"
 import { command } from "../command-line/parse.ts"
+import { freshStatus } from "../config/ordering.ts"
 import { extendTicket } from "../joining/extend-ticket.ts"
 import { agentAt, agentsAwaiting } from "../site-agent.ts"
 import { agentAction, confirmation, confirmed, coreAction, hasTerminal } from "./action.ts"
@@ -161,6 +162,14 @@ export const node = command("node", {
   },
 })
 
+/** The maintenance of a service is an order of its own, which outlasts that of the site. */
+async function warnOfMaintained(ended: string | undefined, runtimeDirectory: string): Promise<void> {
+  if (ended !== undefined) return
+  const { maintenance: isOn, services } = await freshStatus(runtimeDirectory)
+  for (const { name } of isOn ? [] : services.filter((each) => each.maintenance))
+    warn(`${name} stays in maintenance: quorumbeat maintenance off ${name}`)
+}
+
 function onMaintenance(kind: "maintenance-on" | "maintenance-off", summary: string): Description {
   return coreAction({
     summary,
@@ -172,7 +181,8 @@ function onMaintenance(kind: "maintenance-on" | "maintenance-off", summary: stri
         throw usageFailure("--this-site takes no SERVICE: the maintenance of a service holds at all sites")
       return { kind, service: serviceName(name) }
     },
-    settle: kind === "maintenance-on" ? ([name], directory) => awaitUnguarded(name, directory) : undefined,
+    settle: ([name], directory) =>
+      (kind === "maintenance-on" ? awaitUnguarded : warnOfMaintained)(name, directory),
   })
 }
 

@@ -48,7 +48,9 @@ function servicesTable(
   }
   const services = status.services.map((service) => {
     const { name, state, owner = "-", active_site: site } = service
-    const place = isElsewhere(service) ? ["active", `site ${site}`] : [paintState(state), owner]
+    const place = isElsewhere(service)
+      ? ["active", `site ${site}`]
+      : [paintState(mayRunElsewhere(service, verdict) && state === "stopped" ? "unknown" : state), owner]
     return [name, ...place, ...cells(name), remarksOn(service, status, verdict).join("; ")]
   })
   const clones = (status.clones ?? []).flatMap(({ name, instances }) => {
@@ -70,6 +72,10 @@ function isElsewhere({ state, active_site, reason_code }: ServiceEntry): boolean
   return state === "stopped" && active_site !== undefined && reason_code === "no-ticket"
 }
 
+function mayRunElsewhere({ name, reason_code }: ServiceEntry, { services }: Verdict): boolean {
+  return reason_code === "no-ticket" && services.some((each) => each.name === name && each.runs === "unknown")
+}
+
 function remarksOn(
   service: ServiceEntry,
   { sites, services }: NodeStatus,
@@ -78,15 +84,12 @@ function remarksOn(
   const { name, ticket, mode, preferred, active_site: site, safety } = service
   const reason = isElsewhere(service) ? undefined : shownReason(service)
   const isAbove = explainsOutage(verdict, name)
-  const isUnknown =
-    service.reason_code === "no-ticket" &&
-    verdict.services.some((each) => each.name === name && each.runs === "unknown")
   const hasChoice = sites.length > 1 && services.some((each) => each.ticket !== ticket)
   return [
     ...(reason === undefined || isAbove ? [] : [reason]),
     ...deferredWords(service),
     ...(site === undefined || isElsewhere(service) ? [] : [`active at site ${site}`]),
-    ...(isUnknown ? ["unknown whether it runs at another site"] : []),
+    ...(mayRunElsewhere(service, verdict) ? ["unknown whether it runs at another site"] : []),
     ...failureWords(service),
     ...(mode === "manual" ? ["manual mode"] : []),
     ...(safety?.grade === "operator-only" ? ["a failover needs an operator"] : []),
