@@ -280,6 +280,8 @@ export class Machine {
     ])
     this.#network.run(this.name, "ip", ["-batch", "-"], [...commands, flushLoopback].join("\n"))
     this.#network.run(this.name, "nft", ["flush", "ruleset"])
+    // The sockets of killed programs would deliver their last answers when the machine is back.
+    this.#network.run(this.name, "ss", ["--kill", "--tcp", "state", "connected"])
     for (const disk of this.#disks.values()) if (disk.plan.isVolatile === true) disk.erase()
   }
 

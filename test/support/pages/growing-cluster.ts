@@ -63,7 +63,8 @@ export class GrowingCluster {
 
   /** Runs the command in the background, and returns its token. It writes `invite.log` and `invite.pid`. */
   async invite(name: MachineName, command: string): Promise<string> {
-    await this.machines.must(name, `: >invite.log; ${command.trim()} >invite.log 2>&1 & echo $! >invite.pid`)
+    const bare = command.trim().replace(/ +#.*/, "")
+    await this.machines.must(name, `: >invite.log; ${bare} >invite.log 2>&1 & echo $! >invite.pid`)
     const { output } = await this.until(name, "grep -E 'join qb1|^quorumbeat:' invite.log")
     const token = /qb1[\w-]+/.exec(output)?.[0]
     if (token === undefined) throw new Error(`${command} on ${name}: ${output}`)
