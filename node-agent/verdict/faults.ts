@@ -30,6 +30,7 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
   return [
     ...forcedFaults(status),
     ...services.flatMap(findingProblems),
+    ...services.flatMap(pendingElsewhere),
     ...(configuration.agreed ? [] : [problem("the nodes' configurations differ", sameFile)]),
     ...unacceptedFiles(status),
     ...openChanges(status),
@@ -92,6 +93,16 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
           ),
         ]
       : []),
+  ]
+}
+
+function pendingElsewhere({ name, pending_at: site }: Status["services"][number]): readonly Problem[] {
+  if (site === undefined) return []
+  return [
+    problem(
+      `service ${name} is not running at site ${site} yet`,
+      remedy`If this lasts, run there: ${command("quorumbeat status")}`,
+    ),
   ]
 }
 

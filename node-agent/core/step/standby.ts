@@ -42,13 +42,22 @@ export interface StandbyEntries {
 }
 
 /** `stopped`: on purpose. `maintenance`: not running, and left to the operator. `down`: it should run. */
-export type HeldState = Exclude<HeldReport, "unmanaged" | "unstopped">
+export type HeldState = Exclude<HeldReport, "unmanaged" | "unstopped" | "pending">
 
 /**
  * `unmanaged`: running in maintenance. Also listed as `running` for 0.3.0, so the first match counts.
  * `unstopped`: the site no longer holds the ticket, and a member has not finished the stop. Since 0.4.0.
+ * `pending`: it should run, and is starting, stopping or waiting. Since 0.4.0.
  */
-export const heldReports = ["unmanaged", "running", "stopped", "maintenance", "down", "unstopped"] as const
+export const heldReports = [
+  "unmanaged",
+  "running",
+  "stopped",
+  "maintenance",
+  "down",
+  "unstopped",
+  "pending",
+] as const
 export type HeldReport = (typeof heldReports)[number]
 
 /** What a holder tells the standby sites about its services, which are positions in the configuration. */

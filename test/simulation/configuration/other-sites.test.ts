@@ -45,6 +45,20 @@ test("a service whose ticket only the other site can hold is not down here", () 
   })
 })
 
+test("the status shows that such a service waits, or is down, at its site", () => {
+  const world = new World(accepted(parse(twoPairs(1, 4))), { seed: 3 })
+  const shown = () => statusOf(world.core(3), localTime(world.host(3), world.now)).services[0]
+  world.start(2, 3, 4)
+  world.run(10_000)
+  expect(shown()?.pending_at).toBe("north")
+  world.start(1)
+  world.run(10_000)
+  expect(shown()).toMatchObject({ pending_at: undefined, at_holder: { state: "running" } })
+  for (const id of [1, 2]) world.command(1, { kind: "node-standby", node: nodeId(id) })
+  world.run(10_000)
+  expect(shown()?.at_holder).toEqual({ site: "north", state: "down" })
+})
+
 /** North made a change active that gives south's votes to n3. The files of south give them to n4. */
 function changedAtNorth({ World: Engine }: Worlds = { World }): World {
   const world = new Engine(accepted(parse(twoPairs(1, 4))), { seed: 3, readConfiguration: readDocument })

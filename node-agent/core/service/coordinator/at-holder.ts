@@ -1,10 +1,12 @@
 /** The state of a service at the site that holds its ticket, as other sites learn it. For operators only. */
 
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { Instant, ServiceName, SiteId } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { markOf } from "../../ring/marks.ts"
 import { type HeldReport, type HeldServices, type HeldState, heldReports } from "../../step/standby.ts"
+import { isHeard } from "../../ticket/in-sync-sites.ts"
 import type { RemoteSite } from "../../ticket/state.ts"
 import { holdsTicket } from "../../ticket/votes.ts"
 import type { ServiceState } from "../state.ts"
@@ -18,7 +20,7 @@ export interface AtHolder {
   readonly unmanaged?: true
 }
 
-/** For the coordinator's heartbeat. A service that is starting, stopping or about to start is left out. */
+/** For the coordinator's heartbeat. */
 export function heldServices(node: ServiceState, now: Instant): HeldServices {
   const states = node.config.services.map((service): HeldReport | undefined => {
     const ticket = node.tickets.get(service.ticket)
@@ -33,7 +35,7 @@ export function heldServices(node: ServiceState, now: Instant): HeldServices {
     const { kind } = placementOf(node, service, now)
     return phase === "failed" || kind === "nowhere" || kind === "turn-off" || kind === "blocked"
       ? "down"
-      : undefined
+      : "pending"
   })
   const positionsOf = (state: HeldReport) =>
     states.flatMap((each, position) =>
@@ -59,6 +61,17 @@ export function unstoppedAt({ sites }: ServiceState, service: ServiceName): Site
   )?.site
 }
 
+/** Another site that is heard, and where the service should run but does not yet. */
+export function pendingAt({ sites }: ServiceState, service: ServiceName): SiteId | undefined {
+  return [...sites.values()].find(({ silent, held }) => !silent && held?.get(service) === "pending")?.site
+}
+
+/** The only site of a ticket holds it without votes. Undefined unless that is another site, which is heard. */
+export function soleHolder(node: ServiceState, { ticket }: ServiceConfig): SiteId | undefined {
+  const [site, ...others] = node.config.tickets.find(({ name }) => name === ticket)?.sites ?? []
+  return site !== undefined && others.length === 0 && isHeard(node, site) ? site : undefined
+}
+
 /** Positions in another configuration may mean other services. */
 export function heldIn(
   node: ServiceState,
@@ -76,5 +89,5 @@ export function heldIn(
 export function atHolder({ sites }: ServiceState, service: ServiceName, site: SiteId): AtHolder | undefined {
   const state = sites.get(site)?.held?.get(service)
   if (state === "unmanaged") return { site, state: "running", unmanaged: true }
-  return state === undefined || state === "unstopped" ? undefined : { site, state }
+  return state === undefined || state === "unstopped" || state === "pending" ? undefined : { site, state }
 }
