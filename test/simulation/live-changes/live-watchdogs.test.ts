@@ -217,6 +217,12 @@ test("with several sites, a service comes back with shorter timeouts when no sit
     find: "refusalOfTransfer({ node, now }, next, destroyed) ??",
     replace: "",
   }
-  const broken = (await importPatched("test/simulation/world/world.ts", [byAnyTerms, anyResource])) as Worlds
+  // So does LC6.10, because there is no witness.
+  const anySide = { ...byAnyTerms, find: "refusalOfPartition(node, destroyed)", replace: "undefined" }
+  const broken = (await importPatched("test/simulation/world/world.ts", [
+    byAnyTerms,
+    anyResource,
+    anySide,
+  ])) as Worlds
   expect(shortenedAlone(broken, 2).length).toBeGreaterThan(1)
 })

@@ -246,8 +246,10 @@ describe("the gate", () => {
       "lease none",
       "stop-service",
     ])
-    expect(node.recent.map(({ kind }) => kind)).toEqual(["gate-restored", "gate-missing"])
+    expect(node.recent.map(({ kind }) => kind)).toEqual(["gate-missing"])
     expect(activation(node)?.failure).toBeUndefined()
+    tell(node, 1050, { kind: "gate-changed", missing: undefined })
+    expect(node.recent.at(-1)?.kind).toBe("gate-restored")
   })
 
   test("[S14] when the gate is lost, other services run on", () => {
