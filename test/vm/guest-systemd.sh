@@ -35,8 +35,10 @@ await epoch-reached-the-unit 10 has_new_epoch
 EPOCH=$(cat /run/unit-epoch)
 say epoch "$EPOCH" group "$(shows ControlGroup unit.service)"
 
+# A restart on the same node keeps the activation (SPEC S10.1).
+rm /run/unit-epoch
 kill -KILL "$(shows MainPID unit.service)"
-await unit-restarted-with-a-new-epoch 30 has_new_epoch
+await unit-restarted-with-its-epoch 30 grep -qsxF "$EPOCH" /run/unit-epoch
 await unit-active-again 10 is unit.service active
 
 command service stop unit

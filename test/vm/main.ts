@@ -23,6 +23,12 @@ import { judge } from "./verdict.ts"
 async function main(parameters: readonly string[]): Promise<number> {
   const names = parameters.filter((each) => !each.startsWith("--"))
   const known = [...scenarios.map(nameOf), ...Object.keys(pairs), "gate", ...systems.map(({ name }) => name)]
+  if (parameters.includes("--help")) {
+    say(
+      `Usage: npm run test:vm -- [NAME ...] [--verbose]\n\nAll run unless you name some: ${known.join(", ")}`,
+    )
+    return 0
+  }
   const unknown = names.filter((name) => !known.includes(name))
   if (unknown.length > 0) {
     say(`unknown: ${unknown.join(", ")}; there are ${known.join(", ")}`)

@@ -57,7 +57,7 @@ const systemdSteps = [
   "booted systemd",
   "unit-active",
   "epoch-reached-the-unit",
-  "unit-restarted-with-a-new-epoch",
+  "unit-restarted-with-its-epoch",
   "unit-active-again",
   "unit-stopped",
   "start-by-hand-skipped",

@@ -157,7 +157,9 @@ export const fixes: readonly Fix[] = [
       layout: "2x1",
       services: ["command"],
       rounds: [
-        { turns: [{ step: "site-power", seed: 725888579, pause: 3041 }], haste: 9396 },
+        // After a long need, the vote of the next one has its full TTL and is not given back at once (SPEC M14.5).
+        { turns: [{ step: "site-power", seed: 725888579, pause: 55_000 }], haste: 6_000 },
+        { turns: [{ step: "wan", seed: 1, pause: 5_000 }], haste: 9_396 },
         { turns: [{ step: "site-power", seed: 1588686861, pause: 3265 }] },
       ],
     },
