@@ -195,10 +195,11 @@ function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
     ),
     ...status.services.flatMap((service) => {
       const down = primaryDownIn(service)
+      const where = service.at_holder ? `at site ${service.at_holder.site}` : `on ${service.owner}`
       if (down !== undefined)
         return [
           {
-            text: `service ${service.name} on ${service.owner}: ${down.text}`,
+            text: `service ${service.name} ${where}: ${down.text}`,
             ...fixOf(down.fix && remedyIn(down.fix)),
           },
         ]
@@ -265,12 +266,14 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | u
   }
   if (reason_code === "needs-confirmation") {
     const [only, ...others] = service.reason_nodes ?? []
+    if (status.peers.some((peer) => peer.state === "alive" && service.reason_nodes?.includes(peer.name)))
+      return remedy`It starts once all these nodes are up and have stopped it. Otherwise make sure that none runs it, then run for each: ${command("quorumbeat fence confirm NODE --yes")}`
     return only === undefined || others.length > 0
       ? remedy`Make sure that these nodes are off, then run ${command("quorumbeat fence confirm NODE --yes")}.`
       : remedy`Make sure that ${only} is off, then run ${command(`quorumbeat fence confirm ${only} --yes`)}.`
   }
   if (reason_code === "conflicting-data")
-    return "Choose the node whose data to keep. On each other one, stop the agent, move the data directory's contents elsewhere, and start the agent."
+    return "Choose the node whose data to keep. On each other one, stop the agent and the server, move the data directory's contents elsewhere, and start the agent."
   if (service.excluded?.length && service.excluded.every(({ code }) => code === "behind"))
     return remedy`Another site has the data. Give ${name} its own ticket, or move all services there: ${command(`quorumbeat ticket move ${service.ticket} SITE`)}`
   if (state === "blocked") return undefined

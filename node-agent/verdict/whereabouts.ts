@@ -29,8 +29,14 @@ export function lostTickets({ node, rights, services, sites, witness }: NodeStat
 }
 
 /** The service is considered running while its primary restarts, or is down in maintenance (SPEC RS31). */
-export function primaryDownIn({ replicas, owner }: NodeStatus["services"][number]): InstanceNote | undefined {
-  return replicas?.find(({ node }) => node === owner)?.notes?.find(({ topic }) => topic === primaryDown)
+export function primaryDownIn({
+  replicas,
+  owner,
+  at_holder,
+}: NodeStatus["services"][number]): InstanceNote | undefined {
+  return replicas
+    ?.flatMap(({ node, notes = [] }) => (at_holder || node === owner ? notes : []))
+    .find(({ topic }) => topic === primaryDown)
 }
 
 export function whereaboutsIn(status: NodeStatus): readonly Whereabouts[] {
@@ -42,6 +48,8 @@ export function whereaboutsIn(status: NodeStatus): readonly Whereabouts[] {
     if (down || expected === true) return { name, runs: maintenance ? "maintenance" : "nowhere" }
     if (held !== undefined && held.state !== "running")
       return { name, runs: held.state === "down" ? "nowhere" : held.state }
+    if (held !== undefined && primaryDownIn(service) !== undefined)
+      return { name, runs: maintenance ? "maintenance" : "nowhere" }
     if (site !== undefined) return { name, runs: "elsewhere", site }
     if (lost.some((each) => each.ticket === ticket)) return { name, runs: "nowhere" }
     // Another site's stop counts only if that site has reported it.

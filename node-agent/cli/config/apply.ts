@@ -28,7 +28,7 @@ import { lowerTokenLines } from "./preview/fencing-tokens.ts"
 import { failoverChanges, unrunnable } from "./preview/next-failure.ts"
 import { findingLines, type NodeFindings, preflight } from "./preview/preflight.ts"
 import { shorterTimingsLines } from "./preview/shorter-timings.ts"
-import { mayRunElsewhere, transferLines } from "./preview/transfers.ts"
+import { firstStartLines, mayRunElsewhere, transferLines } from "./preview/transfers.ts"
 import { unfitForFast, withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
 import { withVersion } from "./text/cluster-text.ts"
@@ -159,6 +159,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
         warning: `all instances of ${name} stay replicas. To keep using a database: quorumbeat service remove ${name}`,
       })
   for (const line of isPossible ? changeRiskLines(active, next) : []) print(line)
+  for (const line of firstStartLines(active, next)) print(line)
   for (const line of lowerTokenLines(active, next, status)) print(line)
   for (const site of destroyed) print(planWithout(site, active))
   for (const line of [...findingLines(findings), ...outlook.changes, ...shorterTimingsLines(active, next)])

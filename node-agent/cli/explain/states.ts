@@ -205,6 +205,6 @@ export const placements: Readonly<Record<PlacementWord, Explanation>> = {
   "conflicting-data": {
     means: "Several nodes have data, and none of them was a primary.",
     advice:
-      "Choose the node whose data to keep. On each other one, stop the agent, move the data directory's contents elsewhere, and start the agent.",
+      "Choose the node whose data to keep. On each other one, stop the agent and the server, move the data directory's contents elsewhere, and start the agent.",
   },
 }

@@ -92,7 +92,11 @@ after a point-in-time restore. First shows where each copy ends. A node without 
         const status = await fetch()
         const node = findTarget(status, name, target)
         const agent = await agentAt(directory, status.peers.find(({ id }) => id === node)?.site)
-        printCopies((await withAgent(agent, fetch)).services.find((each) => each.name === name))
+        const there = await withAgent(agent, fetch)
+        const service = there.services.find((each) => each.name === name)
+        printCopies(service)
+        if (service?.at_holder !== undefined)
+          warn(`ticket ${service.ticket} would move to site ${there.node.site}, with all its services`)
         return { kind: "service-accept-loss", service: serviceName(name), node, ...(create && { create }) }
       },
     }),

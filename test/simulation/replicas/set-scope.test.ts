@@ -213,6 +213,7 @@ describe("at two sites", () => {
     const { world } = new Cluster({ north: 1, south: 1 }).run()
     world.command(1, { kind: "service-stop", service: ledger })
     world.run(5_000)
+    expect(shownAt(world, 2)?.replicas?.[1]?.position).toBeDefined()
     acceptLoss(world, 2)
     world.run(10_000)
     world.command(2, { kind: "service-start", service: ledger })

@@ -96,7 +96,7 @@ test("[S2] a service that is added after a site failover gets no healthy node po
   world.start()
   world.run(15_000)
   world.powerOff(1)
-  expect(world.runUntil(() => world.active("ledger").includes(2), 120_000)).toBe(true)
+  expect(world.runUntil(() => world.active("ledger").includes(nodeId(2)), 120_000)).toBe(true)
   world.start(1)
   world.run(60_000)
   expect(change(world, 2, file(2, service("job", { proof: "operator" })))).toContain("is active")

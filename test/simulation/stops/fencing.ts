@@ -1,5 +1,7 @@
 /** A node that returns while it is being fenced (SPEC S40, S41), and the same without each rule. */
+
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { nodeId } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { service } from "../../support/config-builder.ts"
 import { patch } from "../../support/removed-rules.ts"
@@ -77,6 +79,9 @@ const siteReturns: Schedule = {
     world.start(1)
     world.heal()
     world.run(30_000)
+    // The confirmation contradicts north's reports, so it is refused (SPEC O3).
+    world.command(2, { kind: "fence-confirm", node: nodeId(1) })
+    world.run(5_000)
     if (world.host(2).running.size > 0) return "south started the job beside north's"
     world.services.stopFailing.clear()
     const isStarted = world.runUntil(() => world.active("job").join() === "2", 30_000)
@@ -115,6 +120,14 @@ export const fenceSchedules = {
 const coordinator = "node-agent/core/service/coordinator"
 
 export const fenceMutations: readonly Mutation[] = [
+  {
+    name: "confirmed-while-active",
+    rule: "[O3] no confirmation is accepted for a node whose site reports the service as active",
+    patches: [
+      patch("node-agent/core/service/commands.ts", "activeAtSiteOf(node, command.node)", "undefined"),
+    ],
+    shown: { by: "schedule", schedule: "site-returns" },
+  },
   {
     name: "cleared-while-running",
     rule: "[S2] a site clears its nodes only when all have stopped the service",

@@ -65,3 +65,15 @@ export function mayRunElsewhere(config: ClusterConfig, name: ServiceName, status
   if (sites?.length === 1) return sites[0] !== status.node.site
   return !status.rights.mandates.some((each) => each.ticket === ticket && each.held)
 }
+
+/** A new service with replicas takes its ticket to the site that has its data (SPEC RS21.5). */
+export function firstStartLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
+  return to.services.flatMap(({ name, ticket, replicas }) => {
+    if (replicas !== true || from.services.some((each) => each.name === name)) return []
+    const others = from.services.filter((each) => each.ticket === ticket).map((each) => each.name)
+    const isShared = to.tickets.some((each) => each.name === ticket && each.sites.length > 1)
+    return isShared && others.length > 0
+      ? `if the data of ${name} is at a standby site, ticket ${ticket} moves there with ${others.join(", ")}`
+      : []
+  })
+}

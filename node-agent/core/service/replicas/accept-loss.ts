@@ -40,7 +40,7 @@ export function lossNow(
   if (ticket !== undefined && isWithoutTicket(node, service) && !isLostThere && !isInReach(step, ticket))
     return refused(
       "unable",
-      `another site may still run ${command.service}; try again when its ticket is free, or that site reports that it has lost its data`,
+      `another site may still run ${command.service}; try again when its ticket is free, or that site reports that it has lost its data, or after quorumbeat service stop ${command.service}`,
     )
   const { view } = node
   const name = nameOf(node, command.node)

@@ -1,4 +1,5 @@
 /** When the local replica is asked for its position, and what becomes of the answer (SPEC RS7, RS37). */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { ringKey, type ServiceName } from "../../../../protocol/units.ts"
 import { sharesMarks } from "../../../../protocol/version.ts"
@@ -7,7 +8,7 @@ import { compareActivations } from "../../replicated/activation-epoch.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import { ringVersion } from "../../ring/token.ts"
 import type { InstanceReport, Primary } from "../../step/replica.ts"
-import { isDataLost, isSuccessorSought, isWithoutTicket } from "../../ticket/in-sync-sites.ts"
+import { isDataLost, isSuccessorSought, isWithoutTicket, sitesReporting } from "../../ticket/in-sync-sites.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { inspect, noteAfter, questionFor, withPosition } from "./inspection.ts"
 import { highestMark } from "./marks.ts"
@@ -53,6 +54,7 @@ function isPositionSought(
   const set = setOf(node, service)
   if (!isWithoutTicket(node, service) || set === undefined) return true
   if (needsAllPositions(node, service, set) && !isServedElsewhere(node, service)) return true
+  if (sitesReporting(node, service, "lostFor").length > 0) return true
   return isSuccessorSought(node, service) || isDataLost(node, service)
 }
 

@@ -1,10 +1,10 @@
-/** A standby site that cannot do without a node leaves its fencing to the ticket's holder (SPEC S39.5). */
+/** Copies at standby sites. The holder fences a node that such a site cannot do without (SPEC S39.5). */
 
 import { winsTicket } from "../../../../protocol/configuration/votes.ts"
-import type { Instant, ServiceName, SiteId } from "../../../../protocol/units.ts"
+import type { Instant, NodeId, ServiceName, SiteId } from "../../../../protocol/units.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import type { Stray } from "../../step/standby.ts"
-import { isHeard } from "../../ticket/in-sync-sites.ts"
+import { isHeard, isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
 import { fenceNodes, vouchedNow } from "../coordinator/fencing.ts"
 import { isRunning, strayOn } from "../coordinator/stuck.ts"
@@ -54,4 +54,14 @@ function keepsTicketsWithout(node: ServiceState, lost: SiteId, now: Instant): bo
     )
     return winsTicket(node.config, state.ticket, voters, hasWitness)
   })
+}
+
+/** A service whose ticket is here, and which the site of a live node still reports as active (SPEC O3). */
+export function activeAtSiteOf(node: ServiceState, id: NodeId): ServiceName | undefined {
+  if (!isPresentElsewhere(node, id)) return undefined
+  const site = node.sites.get(siteOf(node, id) ?? node.self.site)
+  return node.config.services.find(
+    ({ name, nodes, ticket }) =>
+      nodes.includes(id) && site?.active.has(name) && node.tickets.get(ticket)?.gainedAt !== undefined,
+  )?.name
 }
