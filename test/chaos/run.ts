@@ -24,10 +24,24 @@ export async function runCourse(scene: Scene, { rounds }: Course): Promise<void>
   const stepping = async (): Promise<void> => {
     for (const round of rounds) await Promise.all([runRound(scene, round, all), sleep(round.lasts ?? 0)])
     if (rounds.at(-1)?.haste !== undefined) for (const { repaired } of all) await repaired?.()
-    for (const { end } of all) await end?.()
+    await endAll(scene, all)
     isOver = true
   }
   await Promise.all([stepping(), ...watching])
+}
+
+/** One finding must not hide the other results of a long course. Rejects with the first. */
+async function endAll(scene: Scene, all: readonly Check[]): Promise<void> {
+  const failures: unknown[] = []
+  for (const { end } of all) {
+    try {
+      await end?.()
+    } catch (cause) {
+      if (failures.length > 0) scene.say(`  also failed: ${cause}`)
+      failures.push(cause)
+    }
+  }
+  if (failures.length > 0) throw failures[0]
 }
 
 async function runRound(scene: Scene, { turns, haste }: Round, all: readonly Check[]): Promise<void> {

@@ -66,16 +66,21 @@ interface Incident {
   readonly state: string
   readonly kind: string
   readonly title: string
+  readonly detail: string
 }
+
+/** No repair ends these: all machines share the load of one host, and keep the counters of their pulled cables. */
+const causedByLab = /^(cpu-pressure:|interface-errors:.*\(tx_dropped\)$)/
 
 /** Without those that the witness closes by the clock, later than a course can wait. */
 async function incidents(scene: Scene): Promise<readonly string[]> {
   const { incidents } = (await scene.askWitness("/alerts/incidents")) as { incidents: readonly Incident[] }
   const open: string[] = []
-  for (const { id, state, kind, title } of incidents) {
+  for (const { id, state, kind, title, detail } of incidents) {
+    if (kind === "machine-fault" && causedByLab.test(detail)) continue
     const isOccurrence = knownEntry(kind)?.effect === "happens"
     if (isOccurrence || (state === "clearing" && (await holdOf(scene, id)) > closedWithin)) continue
-    open.push(`incident ${kind} is ${state}: ${title}`)
+    open.push(`incident ${kind} is ${state}: ${title} (${detail})`)
   }
   return open
 }

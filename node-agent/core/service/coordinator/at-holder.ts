@@ -66,7 +66,7 @@ export function pendingAt({ sites }: ServiceState, service: ServiceName): SiteId
   return [...sites.values()].find(({ silent, held }) => !silent && held?.get(service) === "pending")?.site
 }
 
-/** The only site of a ticket holds it without votes. Undefined unless that is another site, which is heard. */
+/** The only site of a ticket holds it without votes. Undefined unless it is another, heard site. */
 export function soleHolder(node: ServiceState, { ticket }: ServiceConfig): SiteId | undefined {
   const [site, ...others] = node.config.tickets.find(({ name }) => name === ticket)?.sites ?? []
   return site !== undefined && others.length === 0 && isHeard(node, site) ? site : undefined
