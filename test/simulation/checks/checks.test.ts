@@ -1,4 +1,5 @@
 /** Health checks choose among the nodes of a service (SPEC CK). The tests count its starts. */
+
 import { describe, expect, test } from "vitest"
 import { currentLines } from "../../../node-agent/cli/explain/service.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
@@ -10,7 +11,7 @@ import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units
 import { calmConfigOf } from "../../support/calm.ts"
 import { type Plain, service } from "../../support/config-builder.ts"
 import { calmCluster, changeableWorld } from "../../support/configurations.ts"
-import { type LayoutName, selfLease } from "../../support/layouts.ts"
+import { configOf, type LayoutName, selfLease } from "../../support/layouts.ts"
 import { documentOf } from "../faults/documents.ts"
 import { runSeed } from "../faults/run.ts"
 import { World } from "../world/world.ts"
@@ -296,3 +297,16 @@ test.each([2, 6])(
     })
   },
 )
+
+test("[CK5] [S13] a manual service stays on a node that fails a preferred check", () => {
+  const check = [{ name: "uplink", run: ["/bin/true"] }]
+  const world = new World(configOf("1x3", { check, service: [service("job", { prefer: ["uplink"] })] }), {
+    seed: 1,
+  })
+  world.start()
+  world.run(20_000)
+  world.command(1, { kind: "service-manual", service: serviceName("job") })
+  world.services.checks.troubles.set("1:uplink", "fails")
+  world.run(40_000)
+  expect(world.active("job")).toEqual([1])
+})

@@ -76,7 +76,8 @@ function misplacement(world: World, service: ServiceConfig, check: string): stri
   // A live change may have taken nodes away from the service.
   const { nodes } = world.core(owner).config.services.find((each) => each.name === name) ?? service
   const better = world.core(owner).view?.members.find((id) => nodes.includes(id) && !fails(id))
-  return isFree && prefer.includes(check) && better !== undefined
+  const { mode } = world.core(owner).ordered.services.find((each) => each.service === name) ?? {}
+  return isFree && mode !== "manual" && prefer.includes(check) && better !== undefined
     ? `${name} stays on ${owner}, although ${better} passes ${check}`
     : undefined
 }

@@ -30,7 +30,8 @@ function reasonsToLeave(node: ServiceState, candidacy: Candidacy): readonly Time
     wait: settleTime(node.config, [check]),
   })
   const failing = (service.require ?? []).filter((check) => passesOn(view, owner, check) === false)
-  const better = view.members.flatMap((member) => {
+  // A manual service would stop here, and not start there (SPEC S13).
+  const better = (record.mode === "manual" ? [] : view.members).flatMap((member) => {
     const check = advantageOver(service, view, member, owner)
     return check !== undefined && isAble(node, candidacy, member) ? [lasting(check, member)] : []
   })
