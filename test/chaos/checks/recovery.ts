@@ -69,15 +69,11 @@ interface Incident {
   readonly detail: string
 }
 
-/** No repair ends these: all machines share the load of one host, and keep the counters of their pulled cables. */
-const causedByLab = /^(cpu-pressure:|interface-errors:.*\(tx_dropped\)$)/
-
 /** Without those that the witness closes by the clock, later than a course can wait. */
 async function incidents(scene: Scene): Promise<readonly string[]> {
   const { incidents } = (await scene.askWitness("/alerts/incidents")) as { incidents: readonly Incident[] }
   const open: string[] = []
   for (const { id, state, kind, title, detail } of incidents) {
-    if (kind === "machine-fault" && causedByLab.test(detail)) continue
     const isOccurrence = knownEntry(kind)?.effect === "happens"
     if (isOccurrence || (state === "clearing" && (await holdOf(scene, id)) > closedWithin)) continue
     open.push(`incident ${kind} is ${state}: ${title} (${detail})`)
