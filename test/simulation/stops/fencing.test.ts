@@ -105,6 +105,20 @@ test("[S2] a service that is added after a site failover gets no healthy node po
   expect(world.host(1).node).toBeDefined()
 })
 
+test("[S2] a site does not clear a node on which the service was started by hand in maintenance", () => {
+  const world = running(configOf("2x1", { service: [service("job", { proof: "operator" })] }))
+  world.cut(1, 2)
+  world.cut(1, "@witness")
+  world.run(60_000)
+  world.command(1, { kind: "maintenance-on", service: undefined, isLocal: true })
+  world.run(5_000)
+  world.startByHand(1, "job")
+  world.run(1_000)
+  world.heal()
+  world.run(30_000)
+  expect([1, 2].map((id) => world.host(id).running.size)).toEqual([1, 0])
+})
+
 test("[H21] the other site shows that a removed service does not stop", () => {
   const { world } = twoSites()
   const { id, config } = world.host(5)

@@ -11,6 +11,7 @@ import type { RemoteSite, TicketState } from "../../ticket/state.ts"
 import { assignsNothingThrough } from "../../ticket/words.ts"
 import { currentAssignment } from "../replicas/sets.ts"
 import type { ServiceState } from "../state.ts"
+import { findingsOf } from "./findings.ts"
 
 type Heartbeat = SiteMessage & { readonly kind: "heartbeat" }
 
@@ -33,6 +34,8 @@ function isStoppedHere(node: ServiceState, { name, nodes }: ServiceConfig): bool
   const record = ordered.services.find(({ service }) => service === name)
   if (view === undefined || record === undefined) return false
   if (view.assigning.has(name) || currentAssignment(record, view) !== undefined) return false
+  // A copy that is left alone in maintenance, or keeps coming back, has the phase `stopped` too.
+  if (findingsOf(node, name) !== undefined) return false
   return nodes
     .filter((id) => siteOf(node, id) === self.site)
     .every((id) => view.members.includes(id) && view.phases.get(id)?.get(name)?.phase === "stopped")
