@@ -28,10 +28,11 @@ function portsOf(machine: Machine, name: string): readonly string[] {
 /** Size of the IPv6 and UDP headers. */
 const headers = 48
 
-/** A higher rate of damaged or dropped packets is not normal for a good cable. */
+/** A higher rate of damaged or missed packets is not normal for a good cable. */
 const errorShareMax = 1e-5
 
-const errorCounters = ["rx_errors", "tx_errors", "rx_dropped", "tx_dropped", "collisions"]
+/** Not `rx_dropped` and `tx_dropped`: they also count unknown protocols, and sends without a carrier. */
+const errorCounters = ["rx_errors", "tx_errors", "rx_missed_errors", "collisions"]
 
 /** More carrier changes than maintenance on switches and cables would explain. */
 const carrierChangesMax = 10

@@ -40,14 +40,14 @@ it("[G1] a file system on a replicated disk gets no warning, because each node h
 })
 
 it("[LC18] a ticket with lower fencing tokens gets a warning, or is refused if a resource compares them", () => {
-  const linesAt = (epoch: number, resource: object) => {
+  const linesAt = (epoch: number, resource: object, changes = true) => {
     const from = clusterConfig({ service: [{ name: "web", nodes: ["a1", "a2"], resource: [resource] }] })
     const to = { ...from, services: from.services.map((each) => ({ ...each, ticket: ticketName("other") })) }
     const status = {
       rights: { mandates: [{ ticket: "other", epoch }] },
       services: [{ name: "web", epoch: "5.0.8.3" }],
     }
-    return lowerTokenLines(from, to, status as never)
+    return lowerTokenLines(from, changes ? to : from, status as never)
   }
   const guarded = {
     kind: "command",
@@ -58,6 +58,7 @@ it("[LC18] a ticket with lower fencing tokens gets a warning, or is refused if a
   expect(linesAt(5, address)).toEqual([{ warning: expect.stringContaining("fencing tokens may be lower") }])
   expect(() => linesAt(5, guarded)).toThrow("delete the file of its guard command")
   expect(linesAt(6, guarded)).toEqual([])
+  expect(linesAt(5, guarded, false)).toEqual([])
 })
 
 it("[H7] an environment that sets variables of the agent gets a warning", () => {

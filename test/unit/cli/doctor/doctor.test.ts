@@ -265,7 +265,11 @@ const cases: readonly Case[] = [
     id: "interface-errors",
     finds: "pass",
     says: /no errors/,
-    files: { [`${net}/statistics/rx_packets`]: "1000" },
+    files: {
+      [`${net}/statistics/rx_packets`]: "1000",
+      [`${net}/statistics/rx_dropped`]: "500",
+      [`${net}/statistics/tx_dropped`]: "500",
+    },
   },
   {
     id: "carrier-changes",
