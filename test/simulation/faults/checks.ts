@@ -1,4 +1,5 @@
 /** Health checks in a random run: they fail, hang and recover beside the other faults (SPEC CK). */
+import { isHeldByManualMode } from "../../../node-agent/core/service/coordinator/candidates.ts"
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import type { World } from "../world/world.ts"
@@ -76,8 +77,10 @@ function misplacement(world: World, service: ServiceConfig, check: string): stri
   // A live change may have taken nodes away from the service.
   const { nodes } = world.core(owner).config.services.find((each) => each.name === name) ?? service
   const better = world.core(owner).view?.members.find((id) => nodes.includes(id) && !fails(id))
-  const { mode } = world.core(owner).ordered.services.find((each) => each.service === name) ?? {}
-  return isFree && mode !== "manual" && prefer.includes(check) && better !== undefined
+  return isFree &&
+    !isHeldByManualMode(world.core(owner), name) &&
+    prefer.includes(check) &&
+    better !== undefined
     ? `${name} stays on ${owner}, although ${better} passes ${check}`
     : undefined
 }

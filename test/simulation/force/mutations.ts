@@ -37,7 +37,7 @@ export const forceMutations: readonly Mutation[] = [
     "force-ticket-kept",
     "[FQ5] a site that yields gives up the ticket",
     [rules, "return config.tickets.some(", "return [].some("],
-    { shape: "two sites", reach: "nobody" },
+    { shape: "two sites", reach: "nobody", seed: 3 },
   ),
   without(
     "force-no-cold-wait",

@@ -1,6 +1,7 @@
 /** What the status says while a node is being fenced. */
 
 import { expect, test } from "vitest"
+import { clearedIn, isCleared } from "../../../node-agent/core/service/strays/cleared.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { nodeId, serviceName, ticketName } from "../../../protocol/units.ts"
@@ -117,6 +118,22 @@ test("[S2] a site does not clear a node on which the service was started by hand
   world.heal()
   world.run(30_000)
   expect([1, 2].map((id) => world.host(id).running.size)).toEqual([1, 0])
+})
+
+test("[S2] a site's report of a stopped service holds only for its ticket epoch and configuration", () => {
+  const world = running(configOf("2x1", { service: [service("job", { proof: "operator" })] }))
+  const node = world.core(1)
+  const [[job], [ticket]] = [node.config.services, [...node.tickets.values()]]
+  const south = [...node.sites.values()].find(({ cleared }) => cleared !== undefined)
+  const through = south.cleared.get(job.name)
+  const holdsAt = (epoch) => isCleared(node, job, { ...ticket, epoch }, 2)
+  expect([holdsAt(through), holdsAt(through + 1)]).toEqual([true, false])
+
+  const heartbeat = { cleared: [{ through, of: [0] }], checksum: south.agreedOn }
+  expect(clearedIn(node, heartbeat)).toEqual(south.cleared)
+  expect(clearedIn(node, { ...heartbeat, checksum: "another" })).toBeUndefined()
+  south.agreedOn = "another"
+  expect(holdsAt(through)).toBe(false)
 })
 
 test("[H21] the other site shows that a removed service does not stop", () => {

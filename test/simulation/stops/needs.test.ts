@@ -60,6 +60,21 @@ test.each([
   expect([world.active(disk), world.active(shop), world.violations]).toEqual([[to], [to], []])
 })
 
+test.each([{ failback_after_s: 5 }, { prefer: ["uplink"] }])(
+  "[S13] the disk stays with a manual shop despite %j",
+  (keys) => {
+    const check = [{ name: "uplink", run: ["/usr/bin/check"], interval_ms: 200 }]
+    const world = new World(configOf("1x3", { ...shopTables(keys), check }))
+    world.start(2, 3)
+    expect(notRestarted(world, 2)).toBeUndefined()
+    world.command(2, { kind: "service-manual", service: shop })
+    world.services.checks.troubles.set("2:uplink", "fails")
+    world.start(1)
+    world.run(20_000)
+    expect([world.active(disk), world.active(shop), world.violations]).toEqual([[2], [2], []])
+  },
+)
+
 test("[S38] the shop follows a disk that leaves because of a health check", () => {
   const check = [{ name: "uplink", run: ["/usr/bin/check"], interval_ms: 200 }]
   const world = cluster({ ...shopTables({ prefer: ["uplink"] }), check })

@@ -4,7 +4,7 @@
  */
 import type { NodeId } from "../../../../protocol/units.ts"
 import { checksOf } from "../../step/check.ts"
-import { type Candidacy, isAble, targetOf } from "../coordinator/candidates.ts"
+import { type Candidacy, isAble, isHeldByManualMode, targetOf } from "../coordinator/candidates.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { advantageOver, flawOn, hasChecks, passesOn, settleTime, unpassedOn } from "./results.ts"
@@ -30,8 +30,7 @@ function reasonsToLeave(node: ServiceState, candidacy: Candidacy): readonly Time
     wait: settleTime(node.config, [check]),
   })
   const failing = (service.require ?? []).filter((check) => passesOn(view, owner, check) === false)
-  // A manual service would stop here, and not start there (SPEC S13).
-  const better = (record.mode === "manual" ? [] : view.members).flatMap((member) => {
+  const better = (isHeldByManualMode(node, service.name) ? [] : view.members).flatMap((member) => {
     const check = advantageOver(service, view, member, owner)
     return check !== undefined && isAble(node, candidacy, member) ? [lasting(check, member)] : []
   })

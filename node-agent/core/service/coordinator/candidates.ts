@@ -191,12 +191,24 @@ export function failbackOf(
 ): (TimedCondition & { readonly to: NodeId }) | undefined {
   const { service, record } = candidacy
   const { failbackAfter: wait, nodes, name } = service
-  if (wait === undefined || record.preferred === owner || record.mode !== "automatic") return undefined
+  if (wait === undefined || record.preferred === owner || isHeldByManualMode(node, name)) return undefined
   const earlier = nodes
     .slice(0, Math.max(0, nodes.indexOf(owner)))
     .filter((each) => allowsDependents(node.config, name, each))
   const to = earlier.find((each) => isFit(node, candidacy, each) && failuresOn(record, each) === 0)
   return to === undefined ? undefined : { to, wait, what: `failback:${name}:${to}` }
+}
+
+/** Whether a move would leave a manual service down: this one, or one that runs only with it (SPEC S13). */
+export function isHeldByManualMode({ config, ordered }: ServiceState, name: ServiceName): boolean {
+  const manual = ordered.services.filter(
+    ({ mode, assignment }) => mode === "manual" && assignment !== undefined,
+  )
+  const held = new Set(manual.map(({ service }) => service))
+  for (const each of held)
+    for (const companion of config.services.find((service) => service.name === each)?.onlyWith ?? [])
+      held.add(companion)
+  return held.has(name)
 }
 
 /** Dependents stop when the service leaves (SPEC S38), so a failback must not leave them without a node. */
