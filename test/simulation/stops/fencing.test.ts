@@ -124,15 +124,17 @@ test("[S2] a site's report of a stopped service holds only for its ticket epoch 
   const world = running(configOf("2x1", { service: [service("job", { proof: "operator" })] }))
   const node = world.core(1)
   const [[job], [ticket]] = [node.config.services, [...node.tickets.values()]]
-  const south = [...node.sites.values()].find(({ cleared }) => cleared !== undefined)
-  const through = south.cleared.get(job.name)
-  const holdsAt = (epoch) => isCleared(node, job, { ...ticket, epoch }, 2)
+  const [site, south] = [...node.sites].find(([, { cleared }]) => cleared !== undefined) ?? []
+  const through = job && south?.cleared?.get(job.name)
+  if (!job || !ticket || !site || !south || through === undefined)
+    throw new Error("south has cleared nothing")
+  const holdsAt = (epoch: number) => isCleared(node, job, { ...ticket, epoch } as never, world.host(2).id)
   expect([holdsAt(through), holdsAt(through + 1)]).toEqual([true, false])
 
-  const heartbeat = { cleared: [{ through, of: [0] }], checksum: south.agreedOn }
-  expect(clearedIn(node, heartbeat)).toEqual(south.cleared)
-  expect(clearedIn(node, { ...heartbeat, checksum: "another" })).toBeUndefined()
-  south.agreedOn = "another"
+  const readWith = (checksum: unknown) =>
+    clearedIn(node, { cleared: [{ through, of: [0] }], checksum } as never)
+  expect([readWith(south.agreedOn), readWith("another")]).toEqual([south.cleared, undefined])
+  node.sites.set(site, { ...south, agreedOn: "another" })
   expect(holdsAt(through)).toBe(false)
 })
 
