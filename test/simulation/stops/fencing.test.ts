@@ -124,17 +124,16 @@ test("[S2] a site's report of a stopped service holds only for its ticket epoch 
   const world = running(configOf("2x1", { service: [service("job", { proof: "operator" })] }))
   const node = world.core(1)
   const [[job], [ticket]] = [node.config.services, [...node.tickets.values()]]
-  const [site, south] = [...node.sites].find(([, { cleared }]) => cleared !== undefined) ?? []
+  const south = [...node.sites.values()].find(({ cleared }) => cleared !== undefined)
   const through = job && south?.cleared?.get(job.name)
-  if (!job || !ticket || !site || !south || through === undefined)
-    throw new Error("south has cleared nothing")
+  if (!job || !ticket || !south || through === undefined) throw new Error("south has cleared nothing")
   const holdsAt = (epoch: number) => isCleared(node, job, { ...ticket, epoch } as never, world.host(2).id)
   expect([holdsAt(through), holdsAt(through + 1)]).toEqual([true, false])
 
   const readWith = (checksum: unknown) =>
     clearedIn(node, { cleared: [{ through, of: [0] }], checksum } as never)
   expect([readWith(south.agreedOn), readWith("another")]).toEqual([south.cleared, undefined])
-  node.sites.set(site, { ...south, agreedOn: "another" })
+  Object.assign(south, { agreedOn: "another" })
   expect(holdsAt(through)).toBe(false)
 })
 
