@@ -149,11 +149,11 @@ function forecastAt(world: World, id: number, kind: string, name?: string) {
 test("after a short WAN cut, all nodes add the wait for the witness's vote, until it is idle again", () => {
   const world = started("2x2", "plain", 1)
   const times = () => [1, 2].map((id) => forecastAt(world, id, "site", "north").within_ms)
-  const cutBriefly = (together = 2_000) => {
+  const cutBriefly = () => {
     world.cut("north", "south")
     world.run(2_500)
     world.heal()
-    world.run(together)
+    world.run(1_000)
   }
   probeUplinks(world)
   cutBriefly()
@@ -164,7 +164,7 @@ test("after a short WAN cut, all nodes add the wait for the witness's vote, unti
   expect(statusAt(world, 2).services[0]?.safety?.site_takeover_ms).toBe(10_655)
   world.run(15_000)
   expect(times()).toEqual([5_301, 5_301])
-  cutBriefly(1_000)
+  cutBriefly()
   const failure = forecastAt(world, 2, "site", "north")
   cause(world, failure)
   const { errors, took } = compared(world, failure, true)
