@@ -127,6 +127,8 @@ test.each([
     const world = started(of(1, { ...service("ledger", { proof: "operator" }), nodes: ["n1", "n2"] }))
     world.command(1, { kind: "service-move", service: serviceName("ledger"), to: nodeId(1) })
     expect(world.runUntil(() => ownerOf(world, "ledger") === 1, 20_000)).toBe(true)
+    // A node that has just started does not act without its peer (SPEC FQ6).
+    world.run(2_000)
     world.kill(2)
     world.run(5_000)
     if (confirmed) world.command(1, { kind: "fence-confirm", node: nodeId(2) })

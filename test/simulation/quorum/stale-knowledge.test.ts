@@ -48,9 +48,13 @@ describe("[W6] what another object granted is waited for", () => {
     world.run(20_000)
     expect(world.active("ledger")).toEqual([1])
     world.witness.replace()
-    world.run(1000)
-    world.command(started.at(-1) ?? 4, { kind: "witness-accept" })
-    world.run(500)
+    // The command is refused until the south has posted to the new object.
+    const isAccepted = () => world.answers.at(-1)?.result.kind === "done"
+    for (let attempt = 0; attempt < 20 && !isAccepted(); attempt++) {
+      world.command(started.at(-1) ?? 4, { kind: "witness-accept" })
+      world.run(500)
+    }
+    expect(isAccepted()).toBe(true)
     return world
   }
 

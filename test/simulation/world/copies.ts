@@ -3,10 +3,12 @@
  * the witness and no peer. A copy must never act, and one that is held must not even send.
  */
 import { nextDeadline, step } from "../../../node-agent/core/node.ts"
+import { openReply, sealSummary } from "../../../node-agent/core/quorum/envelopes.ts"
 import { hasQuorum } from "../../../node-agent/core/quorum/rights.ts"
 import type { NodeEffect } from "../../../node-agent/core/step/effects.ts"
 import type { NodeEvent } from "../../../node-agent/core/step/events.ts"
 import type { StartHold } from "../../../node-agent/core/step/start-hold.ts"
+import { simulatedEnvelopeKeys } from "../../../node-agent/simulation/cryptography.ts"
 import type { Environment } from "../../../node-agent/simulation/environment.ts"
 import { foundServices, type Host, localTime, trueTime } from "../../../node-agent/simulation/machine.ts"
 import type { startProcess } from "../../../node-agent/simulation/process.ts"
@@ -83,12 +85,18 @@ export class WorldCopies {
       if ((likeness === "identical" ? acts : speaks).includes(effect.kind))
         violated("CP1", `a copy of node ${host.id} (${likeness}) orders ${effect.kind}`)
       if (effect.kind === "persist") this.#later(copy, 5, { kind: "persisted", write: effect.write })
-      if (effect.kind === "post-summary" && witness.up && reaches())
-        witness.receive(effect.summary, (reply) =>
-          this.#later(copy, 50, { kind: "witness-replied", post: effect.post, reply }),
-        )
+      if (effect.kind === "post-summary" && witness.up && reaches()) this.#post(copy, effect)
     }
     this.#setTimer(copy)
+  }
+
+  #post(copy: Copy, { post, summary }: NodeEffect & { readonly kind: "post-summary" }): void {
+    const { node, ringKeysInUse } = copy.host
+    if (node === undefined) return
+    const keys = simulatedEnvelopeKeys(ringKeysInUse)
+    this.#parts.witness.receive(sealSummary(node, keys, summary), (reply) =>
+      this.#later(copy, 50, { kind: "witness-replied", post, reply: openReply(node, keys, reply) }),
+    )
   }
 
   /** A timer that was replaced by an earlier one does nothing. */
