@@ -64,7 +64,8 @@ export async function serveFiles(
     await write("at the start", a1)
     say("     a1 serves, and a client has locked a file")
 
-    await a1.run("quorumbeat service move nfs a2")
+    // On a terminal the command waits for one minute, and an emulated switchover can take longer.
+    await a1.run("quorumbeat service move nfs a2 </dev/null >/dev/null")
     await a2.until("serves", serves)
     await a1.run(hasStopped)
     await write("after the switchover", a2)
