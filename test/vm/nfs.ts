@@ -59,13 +59,14 @@ export async function serveFiles(
     await a1.run("quorumbeat config check /etc/quorumbeat/cluster.toml --resources")
     await a1.run("sh -e /test/client")
     await Promise.all([a1, a2].map((machine) => machine.run("systemctl start quorumbeat")))
+    // Otherwise the service starts on the node whose watchdog is armed first.
+    await a1.until("orders the service to itself", moveTo(a1))
     await a1.until("serves", serves)
     await a1.run("nsenter --net=/run/netns/client sh -e /test/mount && exec 7>>/mnt/lines && flock 7")
     await write("at the start", a1)
     say("     a1 serves, and a client has locked a file")
 
-    // On a terminal the command waits for one minute, and an emulated switchover can take longer.
-    await a1.run("quorumbeat service move nfs a2 </dev/null >/dev/null")
+    await a1.run(moveTo(a2))
     await a2.until("serves", serves)
     await a1.run(hasStopped)
     await write("after the switchover", a2)
@@ -91,6 +92,11 @@ export async function serveFiles(
   } finally {
     await Promise.all([a1, a2].map((machine) => machine.cutPower()))
   }
+}
+
+/** Not on the terminal, where the command waits for one minute. An emulated switchover can take longer. */
+function moveTo({ name }: PairedMachine): string {
+  return `quorumbeat service move nfs ${name} </dev/null >/dev/null`
 }
 
 async function prepare(machine: PairedMachine): Promise<void> {
