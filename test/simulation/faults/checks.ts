@@ -46,6 +46,7 @@ export function upsetChecks(world: World, random: Random): void {
  * wrong.
  */
 export function misplacedByChecks(world: World, random: Random): string | undefined {
+  endRestrictions(world)
   const { troubles } = world.services.checks
   const { services } = world.config
   const running = services.filter(({ name }) => world.active(name).length === 1)
@@ -61,6 +62,19 @@ export function misplacedByChecks(world: World, random: Random): string | undefi
   world.run(movedWithin / 3)
   troubles.clear()
   return wrong[0] ?? (places() === before ? undefined : `services keep moving while ${check} is stable`)
+}
+
+/** Standby, maintenance and counted failures outlast a recovery that needed no operator, and prevent moves. */
+function endRestrictions(world: World): void {
+  for (const { id } of world.hosts.values()) {
+    world.command(id, { kind: "node-online", node: id })
+    world.command(id, { kind: "maintenance-off", service: undefined })
+    for (const { name: service } of world.config.services) {
+      world.command(id, { kind: "maintenance-off", service })
+      world.command(id, { kind: "service-cleanup", service })
+    }
+  }
+  world.run(5_000)
 }
 
 function misplacement(world: World, service: ServiceConfig, check: string): string | undefined {
