@@ -57,6 +57,14 @@ interface Found {
   readonly path: Path | undefined
 }
 
+/** How much is left to explore from a state. */
+interface Remainder extends Budget {
+  readonly quanta: number
+}
+
+/** In larger levels, runs without a fault left are followed to their end at once, to bound the memory. */
+const levelMax = 10_000
+
 /** The faults so far, latest first. */
 interface Path {
   readonly what: string
@@ -71,7 +79,7 @@ class Explorer {
   readonly #start: Model
   readonly #bounds: Bounds
   /** By state: budgets with which it was reached, none covered by another. */
-  readonly #seen = new Map<string, readonly Budget[]>()
+  readonly #seen = new Map<string, readonly Remainder[]>()
   #next: Found[] = []
   /** Quanta that led to the states that are examined now. */
   #depth = 0
@@ -93,7 +101,8 @@ class Explorer {
       const level = this.#next
       this.#next = []
       for (const found of level) {
-        this.#expand(found)
+        if (level.length > levelMax && found.left.packets + found.left.disturbances === 0) this.#runOut(found)
+        else this.#expand(found)
         if (this.#violation !== undefined) return this.#result(depth + 1, "violation")
         if (this.#states > this.#bounds.statesMax) return this.#result(depth + 1, "states-max")
       }
@@ -106,6 +115,18 @@ class Explorer {
       ...{ states: this.#states, transitions: this.#transitions, depth, takeovers: this.#takeovers },
       ...{ stopped, violation: this.#violation },
     }
+  }
+
+  #runOut(found: Found): void {
+    const [next, depth] = [this.#next, this.#depth]
+    this.#next = [found]
+    for (; this.#depth < this.#bounds.depth; this.#depth++) {
+      const only = this.#next.pop()
+      if (only === undefined) break
+      this.#expand(only)
+    }
+    this.#next = next
+    this.#depth = depth
   }
 
   #expand(found: Found): void {
@@ -174,7 +195,8 @@ class Explorer {
     this.#next.push({ model, left, path: path() })
   }
 
-  #isNew(key: string, left: Budget): boolean {
+  #isNew(key: string, { packets, disturbances }: Budget): boolean {
+    const left = { packets, disturbances, quanta: this.#bounds.depth - this.#depth }
     const known = this.#seen.get(key) ?? []
     if (known.some((budget) => covers(budget, left))) return false
     this.#seen.set(key, [...known.filter((budget) => !covers(left, budget)), left])
@@ -211,8 +233,8 @@ class Explorer {
   }
 }
 
-function covers(a: Budget, b: Budget): boolean {
-  return a.packets >= b.packets && a.disturbances >= b.disturbances
+function covers(a: Remainder, b: Remainder): boolean {
+  return a.packets >= b.packets && a.disturbances >= b.disturbances && a.quanta >= b.quanta
 }
 
 /** Hellos and probes carry no right and no promise; without them a peer is not heard, which a cut does as well. */
