@@ -225,6 +225,11 @@ export const namedSeeds: readonly NamedSeed[] = [
     isFast: true,
     why: "[R2] with a heartbeat of 10 ms, a paced ring was woken four times a millisecond",
   },
+  {
+    seed: 1798443762,
+    ledger: "replicas",
+    why: "[KR2] the simulator gave no ring key to a new machine that had lost power",
+  },
 ]
 
 /** Seeds of `--emergencies`. `npm test` replays all of them. */

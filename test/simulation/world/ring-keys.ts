@@ -27,6 +27,7 @@ export class WorldRingKeys {
   readonly #leftOut = new Set<NodeId>()
   /** New machines. Others may change the key before they know of them (SPEC KR2). */
   readonly #added = new Set<NodeId>()
+  readonly #prepared = new Set<NodeId>()
   #made = 0
 
   constructor(
@@ -45,15 +46,21 @@ export class WorldRingKeys {
    */
   prepare(host: Host): void {
     this.#noteLeftOut()
-    const isNew = host.life === 0 && this.#around.now() > 0
+    const isNew = !this.#hasRun(host) && this.#around.now() > 0
+    this.#prepared.add(host.id)
     if (isNew) this.#added.add(host.id)
-    const others = [...this.#hosts.values()].filter((each) => each !== host && each.life > 0)
+    const others = [...this.#hosts.values()].filter((each) => each !== host && this.#hasRun(each))
     const other = others.find(({ node }) => node !== undefined) ?? others[0]
     if (other === undefined) return
     const isLocked = sealing(host).some((key) => !accepting(other).includes(key))
     if (!isNew && !(isLocked && this.#leftOut.has(host.id))) return
     host.ringKeys = other.ringKeys
     this.#leftOut.delete(host.id)
+  }
+
+  /** `life` also counts the power failure of a machine that has never started. */
+  #hasRun({ id, life }: Host): boolean {
+    return life > 0 && this.#prepared.has(id)
   }
 
   #noteLeftOut(): void {
@@ -105,7 +112,9 @@ export class WorldRingKeys {
 
   check(): void {
     this.#noteLeftOut()
-    const hosts = [...this.#hosts.values()].filter(({ id, life }) => life > 0 && !this.#leftOut.has(id))
+    const hosts = [...this.#hosts.values()].filter(
+      (each) => this.#hasRun(each) && !this.#leftOut.has(each.id),
+    )
     for (const id of this.#added) if (isJoined(hosts, id)) this.#added.delete(id)
     const settled = hosts.filter(({ id }) => !this.#added.has(id))
     for (const receiver of settled) {
