@@ -37,6 +37,8 @@ export interface Bounds {
   /** Paths that may be cut together. */
   readonly cuts: readonly (readonly string[])[]
   readonly statesMax: number
+  /** In larger levels, runs without a fault left are followed to their end at once, to bound the memory. */
+  readonly levelMax?: number
 }
 
 export interface Exploration {
@@ -61,9 +63,6 @@ interface Found {
 interface Remainder extends Budget {
   readonly quanta: number
 }
-
-/** In larger levels, runs without a fault left are followed to their end at once, to bound the memory. */
-const levelMax = 10_000
 
 /** The faults so far, latest first. */
 interface Path {
@@ -95,6 +94,7 @@ class Explorer {
 
   run(): Exploration {
     this.#next = [{ model: this.#start, left: this.#bounds.budget, path: undefined }]
+    const { levelMax = 10_000 } = this.#bounds
     let depth = 0
     for (; depth < this.#bounds.depth && this.#next.length > 0; depth++) {
       this.#depth = depth
