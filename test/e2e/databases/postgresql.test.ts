@@ -4,8 +4,10 @@
 import { appendFileSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
+import { queryObjects } from "node:v8"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
 import { monotonicNow, nanosecondsOf } from "../../../node-agent/host/kernel/clock.ts"
+import { Write } from "../../../node-agent/resources/postgresql/primary/waiting.ts"
 import type { Session } from "../../../node-agent/resources/postgresql/session.ts"
 import { failureOf } from "../../../node-agent/resources/resource.ts"
 import { now, waitFor } from "../../support/cluster/waiting.ts"
@@ -91,6 +93,16 @@ async function becomesReplicaAfterCrash(primary: Server): Promise<void> {
   expect(await primary.resource.monitor()).toEqual({ kind: "replica" })
   expect(now() - from).toBeLessThan(3_000)
 }
+
+it("keeps nothing in memory for a finished change of the synchronous standbys", async () => {
+  await formPair()
+  const before = queryObjects(Write)
+  for (let times = 0; times < 5; times += 1) {
+    await a1.resource.waitFor([], 0, signal)
+    await a1.resource.waitFor([a2.peer(first)], 0, signal)
+  }
+  await expect.poll(() => queryObjects(Write), { interval: 500, timeout: 20_000 }).toBeLessThanOrEqual(before)
+})
 
 describe("a takeover", () => {
   it("loses no acknowledged write, and the old primary follows the new one", async () => {

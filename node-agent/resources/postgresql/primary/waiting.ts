@@ -81,7 +81,8 @@ export class Write {
     this.#instance = instance
     this.#signal = signal
     this.#session = session
-    signal.addEventListener("abort", () => this.#abandon(), { once: true })
+    const abandon = (): void => this.#abandon()
+    signal.addEventListener("abort", abandon)
     // The role or the database may have a default that does not wait.
     const begin = "SELECT pg_backend_pid(), set_config('synchronous_commit', 'on', false)"
     this.#pid = this.#session.query(begin).then(([[pid = ""] = []]) => pid)
@@ -89,15 +90,16 @@ export class Write {
     this.#pid.catch(() => undefined)
     const ended = (failure?: unknown): void => {
       this.#outcome = { failure }
+      session.close()
+      // Node never frees a signal of `AbortSignal.any` that has a listener.
+      signal.removeEventListener("abort", abandon)
     }
     this.#session.query(statement).then(() => ended(), ended)
   }
 
   /** A backend that waits for a standby does not notice that its client is gone, and would keep its slot. */
   #abandon(): void {
-    const isRunning = this.#outcome === undefined
     this.#session.close()
-    if (!isRunning) return
     this.#pid
       .then((pid) =>
         this.#instance.query(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity
@@ -123,7 +125,8 @@ export class Write {
 
   /** Cancels the wait. The statement stays committed locally, and no client is notified. */
   async withdraw(): Promise<void> {
-    await this.#instance.query(`SELECT pg_cancel_backend(${await this.#pid})`)
+    if (this.#outcome === undefined)
+      await this.#instance.query(`SELECT pg_cancel_backend(${await this.#pid})`)
     await this.acknowledged()
   }
 
@@ -133,7 +136,6 @@ export class Write {
       if (this.#outcome === undefined) await this.#instance.query(nudge)
       return this.#outcome
     })
-    this.#session.close()
     if (failure !== undefined) throw failure
   }
 }
