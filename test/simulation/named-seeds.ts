@@ -9,6 +9,7 @@ import {
   type FaultTable,
   gateFaults,
   harshFaults,
+  quotaFaults,
   siteFaults,
 } from "./faults/tables.ts"
 import type { Ledger } from "./faults/topology.ts"
@@ -21,6 +22,8 @@ export interface NamedSeed {
   readonly adjustment?: number
   readonly ledger?: Ledger
   readonly isFast?: boolean
+  readonly hasChecks?: boolean
+  readonly hasSlowCopies?: boolean
   /** The faults of then: the harsh ones, if not said. With replicas, the seed draws them. */
   readonly table?: FaultTable
 }
@@ -230,6 +233,20 @@ export const namedSeeds: readonly NamedSeed[] = [
     ledger: "replicas",
     why: "[KR2] the simulator gave no ring key to a new machine that had lost power",
   },
+  {
+    seed: 1798442540,
+    table: quotaFaults,
+    isFast: true,
+    hasChecks: true,
+    hasSlowCopies: true,
+    why: "the simulator expected a failing check to move a service to a node in standby",
+  },
+  {
+    seed: 1798455948,
+    ledger: "replicas",
+    hasSlowCopies: true,
+    why: "[LC8] a primary that was replaced by a change from another site never reported its position",
+  },
 ]
 
 /** Seeds of `--emergencies`. `npm test` replays all of them. */
@@ -245,6 +262,16 @@ export function replayNamed({
   table = ledger === "plain" ? harshFaults : undefined,
   adjustment = 0,
   isFast = false,
+  hasChecks = false,
+  hasSlowCopies = false,
 }: NamedSeed): RunResult {
-  return runSeed({ seed, duration: 60_000 * minutes, ledger, adjustment, isFast, ...(table && { table }) })
+  const features = { isFast, hasChecks, hasSlowCopies }
+  return runSeed({
+    seed,
+    duration: 60_000 * minutes,
+    ledger,
+    adjustment,
+    ...features,
+    ...(table && { table }),
+  })
 }

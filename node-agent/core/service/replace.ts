@@ -7,6 +7,7 @@ import { beginAct, endAct, updateView } from "../quorum/view.ts"
 import { order, ringVersion } from "../ring/token.ts"
 import { report } from "../step/notices.ts"
 import { nameOf } from "../step/step.ts"
+import { update } from "./replicas/state.ts"
 import { unknownActivation } from "./start.ts"
 import type { ServiceState, ServiceStep } from "./state.ts"
 
@@ -21,6 +22,8 @@ export function followServices(step: ServiceStep, before: ClusterConfig): void {
   for (const { service, epoch, right } of node.activations.values())
     if (!stays(service) && epoch !== undefined && right !== undefined)
       effects.push({ kind: "write-lease", service, epoch, deadline: undefined })
+  // A change from another site can replace a running primary. It has to report as a replica again.
+  for (const service of node.replicas.keys()) if (!stays(service)) update(node, service, { waits: undefined })
   node.added = node.config.services
     .map(({ name }) => name)
     .filter((name) => node.added?.includes(name) || !node.activations.has(name))

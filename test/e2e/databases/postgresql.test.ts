@@ -96,12 +96,13 @@ async function becomesReplicaAfterCrash(primary: Server): Promise<void> {
 
 it("keeps nothing in memory for a finished change of the synchronous standbys", async () => {
   await formPair()
-  const before = queryObjects(Write)
+  const count = () => queryObjects(Write, { format: "count" })
+  const before = count()
   for (let times = 0; times < 5; times += 1) {
     await a1.resource.waitFor([], 0, signal)
     await a1.resource.waitFor([a2.peer(first)], 0, signal)
   }
-  await expect.poll(() => queryObjects(Write), { interval: 500, timeout: 20_000 }).toBeLessThanOrEqual(before)
+  await expect.poll(count, { interval: 500, timeout: 20_000 }).toBeLessThanOrEqual(before)
 })
 
 describe("a takeover", () => {

@@ -15,7 +15,7 @@ import {
 } from "../../support/config-builder.ts"
 import { apply, change, changeableWorld } from "../../support/configurations.ts"
 import { selfLease } from "../../support/layouts.ts"
-import { readDocument } from "../faults/documents.ts"
+import { documentOf, readDocument } from "../faults/documents.ts"
 import { World } from "../world/world.ts"
 import { setAt } from "./setup.ts"
 
@@ -76,6 +76,27 @@ function withKeys(size: number, version: number, keys: Plain = {}): Plain {
   const sites = sitesOf({ north: size, south: size })
   return { ...sites, version, witness, timings: calmRing, service: [service(ledger, store)] }
 }
+
+test.each<[number, Plain]>([
+  [1, {}],
+  [1, { other_sites: "in-sync" }],
+  [2, {}],
+  [2, { other_sites: "in-sync" }],
+])("[LC8] a primary that is changed from the other site serves again: sites of %i, %j", (size, keys) => {
+  const world = changeableWorld(withKeys(size, 1, keys), 1)
+  const epoch = () => world.core(1).ordered.services[0]?.assignment?.epoch
+  world.start()
+  expect(world.runUntil(() => world.active(ledger)[0] === 1, 60_000)).toBe(true)
+  world.run(5_000)
+  const before = epoch()
+  const next = withKeys(size, 2, { ...keys, resource: [resource("store", { replica }), resource("job")] })
+  world.command(size + 1, { kind: "configure", document: documentOf(next), stopsServices: true })
+  world.run(20_000)
+  expect(world.core(1).config.version).toBe(2)
+  expect(epoch()).not.toBe(before)
+  expect(world.active(ledger)).toEqual([1])
+  expect(world.violations).toEqual([])
+})
 
 test.each([1, 2])("[LC8] other_sites is switched on and off without a stop, at two sites of %i", (size) => {
   const world = changeableWorld(withKeys(size, 1), 1)
