@@ -17,6 +17,11 @@ done
 
 if [ "$VM_fault" = systemd ]; then exec /usr/lib/systemd/systemd; fi
 
+# stty waits until the serial line has sent all output.
+power_off() {
+  stty -F /dev/ttyS0 onlcr
+  poweroff -f
+}
 say() { echo "VM $(cut -d' ' -f1 /proc/uptime) $*"; }
 watchdog() { cat "/sys/class/watchdog/watchdog0/$1"; }
 await() { # FILE: until it is there, 60 s at most
@@ -51,14 +56,14 @@ if [ "$VM_fault" = clocks ]; then
   node /app/clock-probe.mjs "$VM_timeout" 2>&1 | sed 's/^/VM measured /'
   say FAULT clocks
   say UNHARMED
-  poweroff -f
+  power_off
 fi
 
 if [ "$VM_fault" = serial ]; then
   node /app/serial-probe.mjs 2>&1 | sed 's/^/VM serial /'
   say FAULT serial
   say UNHARMED
-  poweroff -f
+  power_off
 fi
 
 sed -i "s/timeout_s = [0-9]*/timeout_s = $VM_timeout/" /app/cluster.toml
@@ -86,12 +91,12 @@ if [ "$VM_fault" = busy ]; then
   say FAULT
   [ -e /run/job ] && say service-started
   say UNHARMED
-  poweroff -f
+  power_off
 fi
 
 if ! await /run/job; then
   sed 's/^/VM log /' /run/log
-  poweroff -f
+  power_off
 fi
 say service-running "$(cat /run/job)"
 sleep 3
@@ -144,4 +149,4 @@ esac
 stay $((2 * VM_timeout + 3))
 sed 's/^/VM log /' /run/log
 say UNHARMED "$(watchdog state)"
-poweroff -f
+power_off

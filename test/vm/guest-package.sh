@@ -126,4 +126,6 @@ systemctl is-enabled quorumbeat.service || systemctl is-enabled quorumbeat-qnetd
 runs_on a2 && say service-still-on-a2
 say UNHARMED
 sync
+# stty waits until the serial line has sent all output.
+[ -c $output ] && stty -F $output onlcr
 systemctl poweroff --force --force

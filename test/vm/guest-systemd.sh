@@ -65,4 +65,6 @@ say left-in-order $?
 sed 's/^/VM log /' /run/log
 say UNHARMED
 sync
+# stty waits until the serial line has sent all output.
+stty -F /dev/ttyS0 onlcr
 poweroff -f
