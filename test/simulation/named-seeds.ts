@@ -247,6 +247,12 @@ export const namedSeeds: readonly NamedSeed[] = [
     hasSlowCopies: true,
     why: "[LC8] a primary that was replaced by a change from another site never reported its position",
   },
+  {
+    seed: 1798469535,
+    ledger: "replicas",
+    hasChecks: true,
+    why: "[M6] [RS21] a site held an epoch that the witness had granted to another, and never got its word",
+  },
 ]
 
 /** Seeds of `--emergencies`. `npm test` replays all of them. */

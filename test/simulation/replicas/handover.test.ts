@@ -20,12 +20,18 @@ interface Setup {
   readonly file?: Plain
   /** Size of the in-sync set that is awaited. All nodes, if left out. */
   readonly size?: number
+  /** Adds a service without replicas that names the database in this key. */
+  readonly dependency?: "onlyWith" | "after"
 }
 
-function inSync(layout: LayoutName, { keys, file, size }: Setup = {}): World {
+function inSync(layout: LayoutName, { keys, file, size, dependency }: Setup = {}): World {
   const config = calmConfigOf(layout, file)
   const services = config.services.map((each) => ({ ...each, otherSites: "in-sync" as const, ...keys }))
-  const world = new World(replicated({ ...config, services }), { seed })
+  const companions = config.services.flatMap((each) =>
+    dependency ? { ...each, name: serviceName("web"), [dependency]: [ledger] } : [],
+  )
+  const all = [...replicated({ ...config, services }).services, ...companions]
+  const world = new World({ ...config, services: all }, { seed })
   world.start()
   expect(world.runUntil(() => setAt(world, 1).length === (size ?? config.nodes.length), 60_000)).toBe(true)
   world.run(1_500)
@@ -337,4 +343,43 @@ test.each([
   expect(world.runUntil(() => setAt(world, 2).length === 3, 10_000)).toBe(true)
   world.powerOff(2)
   writesOn(world, [3, 4], 20_000)
+})
+
+describe("south got the ticket, both sites lost power, and south lost its record", () => {
+  function afterOutage(dependency: NonNullable<Setup["dependency"]> = "onlyWith"): World {
+    const world = inSync("2x1", { dependency })
+    world.powerOff(1)
+    expect(world.runUntil(() => holds(world, 2), 30_000)).toBe(true)
+    world.powerOff(2)
+    world.loseDisk(2)
+    return world
+  }
+  const gained = (world: World) => seen(world, "mandate-gained").map(({ fields }) => fields.detail)
+
+  test("[M6] north does not claim the epoch that the witness shows for south", () => {
+    const world = afterOutage()
+    // North begins its claim before the first reply, and south votes only after its amnesia.
+    world.witnessUp = false
+    world.start(1, 2)
+    expect(world.runUntil(() => world.core(1).tickets.get(main)?.claimingSince !== undefined, 30_000)).toBe(
+      true,
+    )
+    world.witnessUp = true
+    expect(world.runUntil(() => holds(world, 1) || holds(world, 2), 30_000)).toBe(true)
+    expect(gained(world)).toEqual([...new Set(gained(world))])
+  })
+
+  test.each(["onlyWith", "after"] as const)(
+    "[RS21] a service with %s does not keep north at that epoch",
+    (key) => {
+      const world = afterOutage(key)
+      world.witnessUp = false
+      world.start(1, 2)
+      expect(world.runUntil(() => holds(world, 1), 30_000)).toBe(true)
+      world.witnessUp = true
+      world.run(10_000)
+      world.command(2, { kind: "witness-accept" })
+      writesOn(world, [1, 2], 90_000)
+    },
+  )
 })

@@ -35,6 +35,7 @@ import { isLossAccepted, unheardSites } from "../../ticket/words.ts"
 import { type Candidacy, candidacyOf, noNodeAble, obstacleBesideData } from "../coordinator/candidates.ts"
 import { orderOwnCommand } from "../coordinator/fencing.ts"
 import type { Reason } from "../coordinator/reasons.ts"
+import { startsAfter } from "../coordinator/sequence.ts"
 import { yieldsForDisk } from "../plan/failing-disk.ts"
 import { lostByMove, maintenanceObstacle } from "../plan/targets.ts"
 import { hasLasted } from "../since.ts"
@@ -157,10 +158,16 @@ function isAbleAt(node: ServiceState, service: ServiceConfig, site: SiteId, need
     : reported.able.some((id) => set.nodes.includes(id))
 }
 
-/** The voters' reports (RS19) have not arrived, so another site may have newer data. */
+/**
+ * The voters' reports (RS19) have not arrived, so another site may have newer data. A service without
+ * replicas keeps the ticket here only if it can run without the database.
+ */
 function hasStalled(node: ServiceState, situation: Candidacy): boolean {
   const { service, record, view, now } = situation
-  const awaited = isAssigned(record, view) ? undefined : awaitedPositions(node, situation)
+  if (isAssigned(record, view)) return false
+  if (service.replicas !== true)
+    return ableNodes(node, situation).length === 0 || startsAfter(node, service, view, now) !== undefined
+  const awaited = awaitedPositions(node, situation)
   if (awaited === undefined || !hasLasted(node, { ...awaited, wait: startedWithin }, now)) return false
   return unheardSites(node, service).length > 0
 }
