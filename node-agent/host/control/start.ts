@@ -16,8 +16,11 @@ export interface SpawnedControl extends ControlProcess {
 const controlSubcommand = "control"
 export const controlDescriptor = 3
 
-/** Keeps the heap small. The process is idle most of the time, and both processes together may use 110 MB. */
-const controlFlags = ["--max-semi-space-size=1", "--disable-warning=ExperimentalWarning"]
+/**
+ * The process is idle most of the time, so memory matters more than speed. V8's last compiler tier would
+ * add to its memory for hours. The tier below it stays on, because WAL checksums are far slower without it.
+ */
+const controlFlags = ["--optimize-for-size", "--no-opt", "--disable-warning=ExperimentalWarning"]
 
 /**
  * For the profile `fast`. V8 compiles all functions at the start and keeps them, because a takeover runs many
