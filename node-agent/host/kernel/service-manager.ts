@@ -12,8 +12,8 @@ import { holdText } from "../../core/step/start-hold.ts"
 import type { Native } from "./native.ts"
 
 /**
- * The agent is ready once the node is in a ring, even alone. After this time it reports ready anyway, because
- * systemd kills a service that is not ready within 90 s.
+ * The agent is ready once it takes commands and the node is in a ring, even alone. After this time it reports
+ * ready anyway, because systemd kills a service that is not ready within 90 s.
  */
 const readyTimeout = millis(30_000)
 
@@ -31,13 +31,10 @@ export class ServiceManager {
     if (native !== undefined && path !== undefined && path !== "") this.#send = sender(native, path)
   }
 
-  see(status: NodeStatus, now: Instant): void {
+  see(status: NodeStatus, now: Instant, takesCommands: boolean): void {
     if (this.#send === undefined) return
-    const isReady =
-      this.#isReady ||
-      status.membership === "operational" ||
-      status.start_hold?.kind === "other-machine" ||
-      elapsed(this.#from, now) >= readyTimeout
+    const hasStarted = status.membership === "operational" || status.start_hold?.kind === "other-machine"
+    const isReady = this.#isReady || (hasStarted && takesCommands) || elapsed(this.#from, now) >= readyTimeout
     this.tell(isReady, summaryOf(status))
   }
 

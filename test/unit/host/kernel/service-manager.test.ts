@@ -58,13 +58,13 @@ describe("the agent tells systemd", () => {
     (name) => {
       const { path, received } = manager(name)
       const reported = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
-      reported.see(statusIn("gather"), start)
+      reported.see(statusIn("gather"), start, true)
       expect(received()).toBe("STATUS=gather, no quorum; 2 of 3 nodes alive; runs web")
-      reported.see(statusIn("operational"), start)
+      reported.see(statusIn("operational"), start, true)
       expect(received()).toBe("READY=1\nSTATUS=operational, has quorum; 2 of 3 nodes alive; runs web")
-      reported.see(statusIn("operational"), start)
+      reported.see(statusIn("operational"), start, true)
       expect(received()).toBeUndefined()
-      reported.see(statusIn("gather"), start)
+      reported.see(statusIn("gather"), start, true)
       expect(received()).toMatch(/^READY=1\nSTATUS=gather, /)
     },
   )
@@ -72,9 +72,18 @@ describe("the agent tells systemd", () => {
   it("that it is ready if the node finds no ring for a long time, because systemd would kill it", () => {
     const { path, received } = manager("notify")
     const reported = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
-    reported.see(statusIn("gather"), later(start, millis(29_000)))
+    reported.see(statusIn("gather"), later(start, millis(29_000)), true)
     expect(received()).not.toMatch(/READY/)
-    reported.see(statusIn("gather"), later(start, millis(30_000)))
+    reported.see(statusIn("gather"), later(start, millis(30_000)), true)
+    expect(received()).toMatch(/^READY=1\n/)
+  })
+
+  it("that it is ready only when it takes commands, because scripts give them right after the start", () => {
+    const { path, received } = manager("notify")
+    const reported = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
+    reported.see(statusIn("operational"), start, false)
+    expect(received()).not.toMatch(/READY/)
+    reported.see(statusIn("operational"), start, true)
     expect(received()).toMatch(/^READY=1\n/)
   })
 
@@ -87,15 +96,15 @@ describe("the agent tells systemd", () => {
   it("again what it could not tell", () => {
     const path = join(temporaryDirectory(), "late")
     const reported = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
-    reported.see(statusIn("operational"), start)
+    reported.see(statusIn("operational"), start, true)
     const { received } = manager(path)
-    reported.see(statusIn("operational"), start)
+    reported.see(statusIn("operational"), start, true)
     expect(received()).toMatch(/^READY=1\n/)
   })
 })
 
 it("processes that the agent starts do not notify on its behalf", () => {
   const environment = { NOTIFY_SOCKET: "/run/systemd/notify", PATH: "/bin" }
-  new ServiceManager(undefined, start, environment).see(statusIn("operational"), start)
+  new ServiceManager(undefined, start, environment).see(statusIn("operational"), start, true)
   expect(environment).toEqual({ PATH: "/bin" })
 })
