@@ -13,7 +13,7 @@ import { type Ending, type Interruption, type } from "./terminal.ts"
 const acceptedWithin = 120_000
 
 /** Advice that takes back what an operator did. Other advice would hide that the cluster does not recover by itself. */
-const undoing = /quorumbeat (node online [a-z]\w*|maintenance off(?: [a-z]\w*)?|config resume)/g
+const undoing = /quorumbeat (node online [a-z][\w-]*|maintenance off(?: [a-z][\w-]*)?|config resume)/g
 
 export class Operator {
   readonly notebook = new Notebook()
