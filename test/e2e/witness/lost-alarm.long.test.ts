@@ -17,6 +17,10 @@ const lab = useLab({
 
 it("a lost alarm is found although no request reaches the witness", { timeout: 2 * limit }, async () => {
   const { witness, layout, receiver } = lab.cluster
+  // A single node starts without the witness, which sets no alarm before the first post.
+  await waitFor({ what: "the first post", limit }, async () =>
+    (await lab.cluster.atWitness()).sites.find(({ state }) => state === "heard"),
+  )
   await witness.kill()
   await lab.agent("a1").kill()
   const objects = join(layout.witnessDirectory, "objects")

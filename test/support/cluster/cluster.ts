@@ -259,12 +259,20 @@ export class Cluster {
 
   /** True while no site needs the witness's vote for `ticket`, so that any site could get it immediately. */
   async voteRests(ticket = "main"): Promise<boolean> {
+    const { leases } = await this.atWitness()
+    return leases.some((lease) => lease.name === `mandate:${ticket}` && lease.ttl_ms === restTtl)
+  }
+
+  /** The cluster as the witness's API describes it. */
+  async atWitness() {
     const { witnessUrl, name, credentialFile } = this.layout
     const authorization = `Bearer ${readFileSync(credentialFile, "utf8").trim()}`
     const answer = await fetch(`${witnessUrl}/v1/clusters/${name}`, { headers: { authorization } })
     if (!answer.ok) throw new Error(`the witness answers ${answer.status}: ${await answer.text()}`)
-    const { leases } = (await answer.json()) as { leases: readonly { name: string; ttl_ms: number }[] }
-    return leases.some((lease) => lease.name === `mandate:${ticket}` && lease.ttl_ms === restTtl)
+    return (await answer.json()) as {
+      leases: readonly { name: string; ttl_ms: number }[]
+      sites: readonly { state: string }[]
+    }
   }
 
   quorumbeat(...parameters: readonly string[]): Promise<string> {
