@@ -8,7 +8,8 @@ if [ "$1" = commands ]; then
   echo "END 0"
   while read -r line; do
     eval "$line"
-    echo "END $?"
+    # Output need not end with a newline: after a power failure, a log may end with zeros.
+    printf '\nEND %s\n' "$?"
   done
 fi
 mkdir -p /proc /sys /dev /run /tmp /srv/data

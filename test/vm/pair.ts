@@ -134,7 +134,7 @@ export class PairedMachine {
   async #answer(command: string): Promise<{ readonly text: string; readonly status: number }> {
     const instead = () => this.#printed.slice(-2_000)
     return await waitFor({ what: `${this.name}: ${command}`, limit: timeout, instead }, () => {
-      const [, text = "", status] = /([\s\S]*?)^END (\d+)\r?\n/m.exec(this.#printed) ?? []
+      const [, text = "", status] = /([\s\S]*?)(?:\r?\n)?^END (\d+)\r?\n/m.exec(this.#printed) ?? []
       if (status === undefined) return undefined
       this.#reported(`${this.name}: ${command}: ${status}\n${text}`)
       return { text, status: Number(status) }
