@@ -253,6 +253,12 @@ export const namedSeeds: readonly NamedSeed[] = [
     hasChecks: true,
     why: "[M6] [RS21] a site held an epoch that the witness had granted to another, and never got its word",
   },
+  {
+    seed: 1798486237,
+    ledger: "replicas",
+    hasSlowCopies: true,
+    why: "[RS14] a primary stopped again and again for a move to a replica that had not connected",
+  },
 ]
 
 /** Seeds of `--emergencies`. `npm test` replays all of them. */

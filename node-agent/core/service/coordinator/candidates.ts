@@ -16,6 +16,7 @@ import type { ServiceRecord } from "../../replicated/state.ts"
 import { bestOf, flawOn, unpassedOn } from "../checks/results.ts"
 import { missingOn } from "../clones.ts"
 import { furthestOf, replicaObstacle, type ServiceInView } from "../replicas/candidates.ts"
+import { primaryHere } from "../replicas/sets.ts"
 import type { TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { pauseOf } from "./failures.ts"
@@ -67,7 +68,10 @@ function restartedOn(service: ServiceConfig, record: ServiceRecord): NodeId | un
   return failuresOn(record, node) <= limit ? node : undefined
 }
 
+/** Whether it is worth stopping the service, so that this node takes over. */
 export function isAble(node: ServiceState, candidacy: Candidacy, member: NodeId): boolean {
+  // It would miss the last WAL, so the old primary would start again, and stop again (SPEC RS14).
+  if (primaryHere(node, candidacy.service, candidacy.record)?.unconnected?.includes(member)) return false
   return obstacleOf(node, candidacy, member) === undefined && !isPassedOver(candidacy, member)
 }
 
