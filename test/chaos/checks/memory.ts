@@ -26,11 +26,10 @@ export const memory: CheckOf = (scene) => {
       const grown = [...Map.groupBy(samples, ({ part }) => part)].filter(([part, all]) => {
         const quarters = [0, 1, 2, 3].map((index) => {
           const some = all.slice((index * all.length) / 4, ((index + 1) * all.length) / 4)
-          // Full garbage collections are rare, and one of them would lower a mean by more than the bound.
-          return Math.max(0, ...some.map(({ megabytes }) => megabytes))
+          return some.reduce((sum, { megabytes }) => sum + megabytes, 0) / some.length
         })
         scene.say(
-          `  ${part} process of ${spared}, peak MiB in each quarter: ${quarters.map((each) => each.toFixed(1)).join(", ")}`,
+          `  ${part} process of ${spared}, MiB in each quarter: ${quarters.map((each) => each.toFixed(1)).join(", ")}`,
         )
         const [, second = 0, , last = 0] = quarters
         return all.length >= roundsMin && last > second * (1 + growthMax)
