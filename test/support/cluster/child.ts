@@ -139,6 +139,16 @@ export function childrenOf(pid: number): readonly number[] {
   }
 }
 
+/** A zombie's descriptors stay open until its last thread has exited. */
+export function hasExited(pid: number): boolean {
+  try {
+    return /^State:\s+Z.*^Threads:\s+1$/ms.test(readFileSync(`/proc/${pid}/status`, "utf8"))
+  } catch {
+    // Gone.
+    return true
+  }
+}
+
 export function commandLine(pid: number): readonly string[] {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")
