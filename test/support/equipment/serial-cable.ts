@@ -1,6 +1,6 @@
 /**
- * A null-modem cable between two pseudo-terminals, which can be disturbed. A process of its own carries the bytes,
- * because a busy test would stall the line.
+ * A null-modem cable between two pseudo-terminals, which can be disturbed. A process of its own carries the bytes
+ * at real-time priority, because a busy test or machine would stall the line.
  */
 import { type ChildProcess, fork } from "node:child_process"
 import { once } from "node:events"
@@ -14,7 +14,10 @@ export class SerialCable {
 
   /** The devices appear at these paths. */
   constructor(paths: readonly [string, string]) {
-    this.#process = fork(join(import.meta.dirname, "serial-cable-process.ts"), paths)
+    this.#process = fork(join(import.meta.dirname, "serial-cable-process.ts"), paths, {
+      execPath: "chrt",
+      execArgv: ["--rr", "40", process.execPath, "--single-threaded-gc"],
+    })
   }
 
   /** Returns how many bytes went over the cable so far. */
