@@ -142,9 +142,12 @@ function fenceOf(
   order: number,
   dead: readonly string[],
 ): number | undefined {
-  const fences = enabledFences(config)
+  const fences = enabledFences(config).map((device) => ({
+    ...device,
+    ids: device.nodes.map(({ node }) => node),
+  }))
   const times = service.nodes.map((id) => {
-    const devices = fences.filter((device) => device.nodes.some(({ node }) => node === id))
+    const devices = fences.filter(({ ids }) => ids.includes(id))
     const broken = devices.filter(({ name }) => dead.includes(name)).map(({ level }) => level)
     const first = Math.min(...devices.map(({ level }) => level).filter((level) => !broken.includes(level)))
     return Math.max(
