@@ -1,4 +1,6 @@
 /** CPU time that the real-time process spends on the largest valid configurations. */
+import { realtimeFlags } from "../../node-agent/host/launch.ts"
+import { run } from "../support/cluster/child.ts"
 import { inlineToml, largestConfig, relations } from "../support/largest-config.ts"
 import { realTimeWork } from "../unit/core/largest-work.ts"
 import type { Bench, Section } from "./section.ts"
@@ -10,7 +12,14 @@ export const largestFile: Section = {
   measure,
 }
 
+/** Runs this file with the agent's V8 flags, because they change the times. */
 async function measure({ repeats, say }: Bench): Promise<void> {
+  const flags = realtimeFlags("industrial")
+  say(`  ${await run([process.execPath, ...flags, import.meta.filename, String(repeats)])}`)
+}
+
+function printTimes(repeats: number): void {
+  const say = (line: string) => process.stdout.write(`${line}\n`)
   for (const relation of relations) {
     say(`  ${relation}: ${inlineToml(largestConfig(relation)).length} characters`)
     for (const [what, work] of Object.entries(realTimeWork(relation))) {
@@ -24,3 +33,5 @@ async function measure({ repeats, say }: Bench): Promise<void> {
     }
   }
 }
+
+if (process.argv[1] === import.meta.filename) printTimes(Number(process.argv[2]))

@@ -17,10 +17,13 @@ const controlSubcommand = "control"
 export const controlDescriptor = 3
 
 /**
- * The process is idle most of the time, so memory matters more than speed. V8's last compiler tier would
- * add to its memory for hours. The tier below it stays on, because WAL checksums are far slower without it.
+ * For a process that is idle most of the time. By default its memory would grow for hours: V8 rarely collects
+ * old objects, and each compiler thread keeps the memory of its largest job. Only the last compiler tier is
+ * off, because WAL checksums and the status are far slower without the one below it.
  */
-const controlFlags = ["--optimize-for-size", "--no-opt", "--disable-warning=ExperimentalWarning"]
+export const lowMemoryFlags = ["--optimize-for-size", "--no-opt", "--v8-pool-size=1"]
+
+const controlFlags = [...lowMemoryFlags, "--disable-warning=ExperimentalWarning"]
 
 /**
  * For the profile `fast`. V8 compiles all functions at the start and keeps them, because a takeover runs many
