@@ -46,11 +46,14 @@ const post = (target: string, body: unknown, headers = {}): Sample => ({
   body,
 })
 
+/** Follows `Retry-After`. A path that ends in `*` counts twice, so faster retries of it would never pass. */
+const rateLimit = { what: "the rate limit passes", limit: timeout, interval: 1_000 }
+
 /** Fails with the requests that the server answered with an error of its own. */
 async function fuzz(open: Connect, samples: readonly Sample[]): Promise<void> {
   const failed: string[] = []
   for (const each of fuzzCases(samples, seed, cases)) {
-    const { status, text } = await waitFor({ what: "the rate limit passes", limit: timeout }, async () => {
+    const { status, text } = await waitFor(rateLimit, async () => {
       const answer = await exchange(open(), each)
       return answer.status === 429 ? undefined : answer
     })
