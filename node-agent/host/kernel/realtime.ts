@@ -199,6 +199,20 @@ function mappedFiles(): readonly MappedFile[] {
     })
 }
 
+// Free memory.
+
+/** In ms. */
+const trimEvery = 10_000
+
+/**
+ * glibc keeps freed memory as long as one block above it is in use. A single job of V8's compiler can leave
+ * 20 MiB behind in this way. Returning that much takes about a millisecond.
+ */
+export function trimMemoryPeriodically(native: Native): void {
+  const trim = native.declare("malloc_trim", "int", ["size"])
+  setInterval(() => trim(0), trimEvery).unref()
+}
+
 // CPU affinity.
 
 /** Size of a CPU set in bytes: 1024 CPUs, as in the C library. */
