@@ -80,3 +80,26 @@ it("[H11] with scheduling none nothing is changed", async () => {
   expect(report).toMatchObject({ got: "plain", reason: "switched off by --scheduling none" })
   expect(report.items.map((each) => each.item)).toEqual(["scheduling"])
 })
+
+// Every twentieth block stays in use, so that the C library returns nothing by itself.
+const fragmenting = `
+  import { mock } from "node:test"
+  import { loadNative } from ${JSON.stringify(join(kernel, "native.ts"))}
+  import { trimMemoryPeriodically } from ${JSON.stringify(join(kernel, "realtime.ts"))}
+  const { value: native } = await loadNative()
+  const malloc = native.declare("malloc", "long", ["size"])
+  const memset = native.declare("memset", "long", ["size", "int", "size"])
+  const realloc = native.declare("realloc", "long", ["size", "size"])
+  mock.timers.enable({ apis: ["setInterval"] })
+  trimMemoryPeriodically(native)
+  const blocks = Array.from({ length: 4_000 }, () => memset(malloc(32_768), 1, 32_768))
+  for (const [index, block] of blocks.entries()) if (index % 20 !== 19) realloc(block, 0)
+  const before = process.memoryUsage.rss()
+  mock.timers.tick(10_000)
+  console.log(String((before - process.memoryUsage.rss()) / 2 ** 20))
+`
+
+it("freed memory between blocks in use goes back to the kernel", () => {
+  const returned = execFileSync(process.execPath, ["--input-type=module", "-e", fragmenting])
+  expect(Number(returned), "MiB").toBeGreaterThan(60)
+})
