@@ -16,7 +16,10 @@ it("takes the primary to its neighbour and to the other site, and loses no write
   const { status, output } = await rehearsal.ended
   process.stdout.write(output)
   expect(output).toContain("passed: 2 of 2 targets tested")
-  expect(output.match(/, gap at most/g)).toHaveLength(4)
+  const { name } = primary
+  const visited = [...output.matchAll(/-> (\w+), gap at most/g)].map(([, node]) => node)
+  // When the ticket returns, the site promotes its best replica, which may be the neighbour.
+  expect(visited.join(" ")).toMatch(new RegExp(`^(${name[0]}\\d) ${name} [^${name[0]}]\\d (\\1 )?${name}$`))
   expect(status).toBe(0)
   expect(await sites.whole()).toBe(primary)
 })
