@@ -140,9 +140,7 @@ describe("Debian's daemons", () => {
   )
 
   step("return after an orderly reboot of their owner", async () => {
-    await a2.run("systemctl reboot")
-    await expect.poll(() => a2.peek("comm"), { timeout: 120_000 }).toBeUndefined()
-    await a2.cutPower()
+    await a2.shutDown("systemctl reboot")
     for (const { unit } of daemons) await a1.until(`systemctl is-active ${unit}`)
     await a2.turnOn()
     await expectAllOn(a2)

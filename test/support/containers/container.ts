@@ -154,7 +154,9 @@ export class Container {
   }
 
   write(path: string, text: string): void {
-    const file = `/proc/${this.#systemd}/root${path}`
+    const systemd = this.#systemd
+    if (systemd === undefined) throw new Error(`${this.name} is off`)
+    const file = `/proc/${systemd}/root${path}`
     mkdirSync(dirname(file), { recursive: true })
     writeFileSync(file, text)
   }
