@@ -1,6 +1,8 @@
 /** Health checks in a random run: they fail, hang and recover beside the other faults (SPEC CK). */
 import { isHeldByManualMode } from "../../../node-agent/core/service/coordinator/candidates.ts"
+import { statusOf } from "../../../node-agent/core/status.ts"
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
+import { localTime } from "../../../node-agent/simulation/machine.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import type { World } from "../world/world.ts"
 import { readTables, type Tables } from "./documents.ts"
@@ -55,6 +57,7 @@ export function misplacedByChecks(world: World, random: Random): string | undefi
   for (const id of world.hosts.keys())
     if (owners.includes(id) || draw(random) < 0.3) troubles.set(`${id}:${check}`, "fails")
   world.run(movedWithin)
+  awaitFencing(world)
   const places = () =>
     running.map(({ name }) => world.active(name).map((id) => world.epochOf(id, name))).join()
   const before = places()
@@ -62,6 +65,16 @@ export function misplacedByChecks(world: World, random: Random): string | undefi
   world.run(movedWithin / 3)
   troubles.clear()
   return wrong[0] ?? (places() === before ? undefined : `services keep moving while ${check} is stable`)
+}
+
+/** A move may have to wait for a long watchdog (SPEC S2, S27). It gets the time that the status promises. */
+function awaitFencing(world: World): void {
+  const promised = [...world.hosts.values()]
+    .flatMap((host) => (host.node ? statusOf(host.node, localTime(host, world.now)).services : []))
+    .filter(({ reason_code }) => reason_code === "awaiting-lease-expiry")
+    .map(({ safety }) => safety.site_takeover_ms ?? safety.takeover_ms ?? 0)
+  const rest = Math.max(...promised) - movedWithin
+  if (rest > 0) world.run(rest)
 }
 
 /** Standby, maintenance and counted failures outlast a recovery that needed no operator, and prevent moves. */
