@@ -72,7 +72,7 @@ function awaitFencing(world: World): void {
   const promised = [...world.hosts.values()]
     .flatMap((host) => (host.node ? statusOf(host.node, localTime(host, world.now)).services : []))
     .filter(({ reason_code }) => reason_code === "awaiting-lease-expiry")
-    .map(({ safety }) => safety.site_takeover_ms ?? safety.takeover_ms ?? 0)
+    .map(({ safety }) => safety?.site_takeover_ms ?? safety?.takeover_ms ?? 0)
   const rest = Math.max(...promised) - movedWithin
   if (rest > 0) world.run(rest)
 }
