@@ -29,7 +29,8 @@ const stopAgent = `timeout 10 systemctl stop ${agentUnit} || systemctl stop ${un
 const settings = [
   "Description=Handover of Quorumbeat's services at shutdown",
   ...["Type=oneshot", "RemainAfterExit=yes", "IgnoreOnIsolate=yes", "TimeoutStopSec=infinity"],
-  `ExecStop=/bin/sh -c "if systemctl is-system-running | grep -q stopping; then ${stopAgent}; fi"`,
+  // No semicolon: systemd 252 escapes it in a transient unit's file, and `daemon-reload` keeps the backslash.
+  `ExecStop=/bin/sh -c "! systemctl is-system-running | grep -q stopping || ${stopAgent}"`,
 ]
 
 /** Resources of any kind may need these without naming them. */

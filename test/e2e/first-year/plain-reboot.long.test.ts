@@ -65,6 +65,8 @@ it("[SU9] [GB7] a reboot of the owner stops everything in the cluster's order, a
   await a1.must("quorumbeat service move front a1 --once")
   await a1.until("test -e /run/front; quorumbeat status")
   await a1.must(`: >/var/log/stops; ${psql("CREATE TABLE kept AS SELECT 42 AS n")}`)
+  // Most package upgrades do this. systemd then reads transient units back from their files.
+  await a1.must("systemctl daemon-reload")
 
   const { refused } = await cluster.countRequests("plain reboot", async () => {
     await a1.shutDown("reboot")
