@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, it, vi } from "vitest"
 import { withVersion } from "../../../node-agent/cli/config/text/cluster-text.ts"
 import { TomlEditor } from "../../../node-agent/cli/config/text/toml-editor.ts"
 import { nginx, postgresql } from "../../support/containers/containers.ts"
+import { printJournalsOnFailure } from "../../support/containers/journals.ts"
 import { SystemdCluster } from "../../support/first-year/systemd-cluster.ts"
 import { type Block, blocksBelow, guideWith } from "../../support/pages/pages.ts"
 import { nameThePages } from "../../support/pages/readme-walk.ts"
@@ -15,6 +16,7 @@ const backup = "quorumbeat-backup.tar.gz"
 const nodes = ["a1", "a2"]
 let cluster: SystemdCluster
 
+printJournalsOnFailure(() => cluster.containers)
 beforeAll(async () => {
   cluster = await SystemdCluster.create("lifecycle-page", { spares: ["b1"], configured: postgresql })
   await cluster.start()

@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { Containers, nginx, postgresql } from "../../support/containers/containers.ts"
+import { printJournalsOnFailure } from "../../support/containers/journals.ts"
 import { ReadmeWalk, stepsOf } from "../../support/pages/readme-walk.ts"
 
 const workplace = await createWorkplace("service-add")
@@ -12,6 +13,7 @@ const add = "quorumbeat service add"
 const web = `${add} web --ip 10.0.0.50/24 --unit nginx`
 const sleeper = "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n"
 
+printJournalsOnFailure(() => containers)
 beforeAll(async () => {
   await containers.start()
   await containers.startCloudflare()
