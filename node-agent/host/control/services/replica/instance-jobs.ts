@@ -15,6 +15,7 @@ import { Notes } from "../../../../resources/notes.ts"
 import type { Operations, Peer, Reinit, ReplicaResource, RoleFinding } from "../../../../resources/replica.ts"
 import { failureOf } from "../../../../resources/resource.ts"
 import { monotonicNow } from "../../../kernel/clock.ts"
+import { pollUntil } from "../../../kernel/waiting/poll.ts"
 import { provenPosition } from "./proven-position.ts"
 
 export const jobKinds = ["restart", "reinit", "reinit-delete-first", "release"] as const
@@ -55,6 +56,7 @@ export interface Kept {
 
 /** Times in ms. A replica that does not confirm leaves the in-sync set after `patience_ms`. */
 const leaveTimeout = 90_000
+const followTimeout = 15_000
 const reopenInterval = 3_000
 const poll = 50
 
@@ -172,10 +174,7 @@ export class InstanceJobs {
     const { operations } = this.#replica
     const isPrimary = this.#kept.role() === "primary"
     if (kind !== "release" && this.#isMaintained) return "the service is in maintenance"
-    if (kind === "restart" && !isPrimary) {
-      if (!this.#kept.isFollowing()) return "its replica does not follow the primary"
-      return this.#run(kind, () => this.#restartReplica())
-    }
+    if (kind === "restart" && !isPrimary) return this.#run(kind, () => this.#restartReplica())
     // The keeper calls `rejoin` for a held replica while this job runs (SPEC RS38).
     if (kind === "reinit" && operations === undefined && this.#kept.isHeld())
       return this.#run(kind, () => this.#untilFollowing())
@@ -206,6 +205,9 @@ export class InstanceJobs {
   async #restartReplica(): Promise<void> {
     const replica = this.#replica
     await replica.operations?.checkRestart()
+    // A replica that has just joined the in-sync set is still carrying out its new follow order.
+    if (!(await pollUntil(this.#kept.isFollowing, Boolean, followTimeout, poll)))
+      throw new Error("its replica does not follow the primary")
     if (this.#kept.role() !== "replica") throw new Error("its role has changed")
     await this.#kept.asStart(async (signal) => {
       if (replica.operations !== undefined) return await replica.operations.restart(undefined, signal)
