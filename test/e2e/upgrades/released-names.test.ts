@@ -17,6 +17,7 @@ const release = useRelease("0.3.0")
 const root = join(import.meta.dirname, "../../..")
 const patiently = { timeout: 40_000, interval: 1_000 }
 const metricsAddress = "127.0.0.1:28950"
+const ofTwoSites = /\.(sites|mandates|sockets|details)\[|holder\.site|next_site|site_takeover/
 const linesOf = (file: string) => readFileSync(file, "utf8").trimEnd().split("\n")
 const released = (list: string) => globSync(`${root}/test/fixtures/*/names/${list}.txt`).flatMap(linesOf)
 
@@ -30,6 +31,13 @@ it("data of 0.3.0 opens, with each released field, metric and variable", async (
   }
   // These appear only briefly. `test/unit/compatibility/previous-release.test.ts` looks for them in the source.
   note([...missing].filter((name) => /\.(unproved_stops|assumed)\b/.test(name)))
+  function untilAmong(pattern: RegExp, shown: () => Promise<readonly string[]>) {
+    const stillMissing = async () => {
+      note(await shown())
+      return [...missing].filter((name) => pattern.test(name))
+    }
+    return expect.poll(stillMissing, patiently).toEqual([])
+  }
   async function switchTo(program: string, sample: Sample): Promise<void> {
     await sample.killAll()
     sample.program = program
@@ -39,7 +47,10 @@ it("data of 0.3.0 opens, with each released field, metric and variable", async (
   await withSample("two-sites-0.2.0", release, async (sample) => {
     for (const program of [release, workplace.program]) {
       await switchTo(program, sample)
-      const agents = [sample.start("n1"), sample.start("s1")]
+      // A site that starts alone needs the witness's vote. Some fields appear only while it is held.
+      const s1 = sample.start("s1")
+      await sample.statusWhen(s1, "ledger runs", (status) => runs(status, "ledger", "s1"))
+      const agents = [sample.start("n1"), s1]
       await sample.statusesWhen(
         agents,
         "ledger runs",
@@ -47,7 +58,7 @@ it("data of 0.3.0 opens, with each released field, metric and variable", async (
           all.some((each) => runs(each, "ledger", each.node.name)) &&
           all.every(({ witness }) => witness.state === "ok"),
       )
-      if (program !== release) note(await namesShown(sample, "two-sites", agents))
+      if (program !== release) await untilAmong(ofTwoSites, () => namesShown(sample, "two-sites", agents))
     }
   })
 
@@ -74,14 +85,11 @@ it("data of 0.3.0 opens, with each released field, metric and variable", async (
     const history = await sample.quorumbeat("history", "--json", "--runtime-dir", a1.node.runtimeDirectory)
     for (const line of history.trim().split("\n")) note(fieldsOf(JSON.parse(line)))
     const order = (command: object) => ask(a1, "/v1/commands", JSON.stringify(command))
-    const untilShown = (pattern: RegExp) => {
-      const stillMissing = async () => {
-        note(await namesShown(sample, "pair", [a1]))
-        note(variables.filter(existsSync).flatMap(linesOf))
-        return [...missing].filter((name) => pattern.test(name))
-      }
-      return expect.poll(stillMissing, patiently).toEqual([])
-    }
+    const untilShown = (pattern: RegExp) =>
+      untilAmong(pattern, async () => [
+        ...(await namesShown(sample, "pair", [a1])),
+        ...variables.filter(existsSync).flatMap(linesOf),
+      ])
     await untilShown(/^(?!.*(by_design|threats|preferred|faults\[|not_running|holder\.|takeovers))/)
     await order({ kind: "service-move", service: "ledger", to: 2 })
     await sample.statusWhen(a1, "ledger has moved", (status) => runs(status, "ledger", "a2"))
