@@ -237,6 +237,8 @@ describe("PostgreSQL on two fresh installations", () => {
     await a1.must(`${mistyped} --create`)
     await a1.until("quorumbeat status")
     await a1.must("quorumbeat service move accounts a2")
+    // Without a terminal, the command returns before the switchover has begun.
+    await a1.until("quorumbeat status | grep '^accounts  *running.* a2'")
     await a1.until("quorumbeat status")
     const removed = await a1.must(remove)
     expect(removed).toContain("a2: stopped, and now an ordinary writable server with all writes")
