@@ -1,9 +1,9 @@
 // Datagrams from an unknown sender on the network, thousands of them: dropped, counted by reason, and the ring does not notice.
 
-import { execFile, execFileSync } from "node:child_process"
+import { execFile } from "node:child_process"
 import { randomBytes, randomInt } from "node:crypto"
 import { createSocket, type Socket } from "node:dgram"
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs"
+import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { promisify } from "node:util"
@@ -23,14 +23,7 @@ const lab = useLab({
   hasWitness: false,
   timings: quickSites,
   configure: WanSniffer.configure,
-  companions: ({ cluster }) => {
-    // In memory, because other tests can stall the disk for longer than a new ring waits for a member's write.
-    for (const { stateDirectory, runtimeDirectory } of cluster.layout.nodes) {
-      execFileSync("mv", [stateDirectory, `${runtimeDirectory}-state`])
-      symlinkSync(`${runtimeDirectory}-state`, stateDirectory)
-    }
-    return sniffer.listen(cluster.layout)
-  },
+  companions: ({ cluster }) => sniffer.listen(cluster.layout),
 })
 afterAll(() => sniffer.close())
 
