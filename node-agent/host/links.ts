@@ -2,7 +2,7 @@
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../protocol/units.ts"
 import type { LinkId } from "../core/step/events.ts"
-import { ownProgram } from "./control/start.ts"
+import { fifoFlags, ownProgram } from "./control/start.ts"
 import { Udp, type UdpOptions } from "./datagrams/udp.ts"
 import type { HostEffect } from "./kernel/clock.ts"
 import type { RealtimeReport } from "./kernel/realtime.ts"
@@ -26,7 +26,7 @@ export class Links {
     this.udp = new Udp(options)
     this.spares = new SpareLinks({
       ...options,
-      start: (parameters) => realtime.forChildren(() => spawnSpareLink(ownProgram(), parameters)),
+      start: (parameters) => realtime.forChildren(() => spawnSpareLink(ownProgram(fifoFlags), parameters)),
     })
   }
 

@@ -105,6 +105,13 @@ describe("a serial line", () => {
   })
 })
 
+it("no process of a spare link waits for collector threads at real-time priority", () => {
+  const processes = [...processesFor("serial"), ...processesFor("disk")]
+  expect(processes).toHaveLength(4)
+  for (const pid of processes)
+    expect(readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")).toContain("--single-threaded-gc")
+})
+
 describe("the only network fails", () => {
   it("[SL2] [SL6] [SL8] the ring lives on over the serial line while the disk hangs, and over the disk while the line is noisy and stalls", async () => {
     const hanging = processesFor("disk")

@@ -25,6 +25,9 @@ export const lowMemoryFlags = ["--optimize-for-size", "--no-opt", "--v8-pool-siz
 
 const controlFlags = [...lowMemoryFlags, "--disable-warning=ExperimentalWarning"]
 
+/** For a process with SCHED_FIFO, which would starve V8's collector threads and then wait for them. */
+export const fifoFlags = ["--single-threaded-gc"]
+
 /**
  * For the profile `fast`. V8 compiles all functions at the start and keeps them, because a takeover runs many
  * for the first time. This costs memory.
@@ -84,9 +87,9 @@ export function spawnControl(
 }
 
 /** The command line that starts this program again: executable, flags and script. */
-export function ownProgram(): readonly string[] {
+export function ownProgram(moreFlags: readonly string[] = []): readonly string[] {
   const [, script] = process.argv
-  return [process.execPath, ...controlFlags, ...(script === undefined ? [] : [script])]
+  return [process.execPath, ...controlFlags, ...moreFlags, ...(script === undefined ? [] : [script])]
 }
 
 function once(work: () => void): () => void {
