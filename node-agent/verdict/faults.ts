@@ -73,6 +73,7 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
     ...checkProblems(status),
     ...services.flatMap(unableNodes),
     ...services.flatMap(instanceFaults),
+    ...services.flatMap(replicasBehind),
     ...services.flatMap(waitingWrites),
     ...services.flatMap(stalledWrites),
     ...(status.clones ?? []).flatMap(brokenClones),
@@ -221,6 +222,23 @@ function instanceFaults({ name, replicas = [] }: Status["services"][number]): re
         ...(topic === writesMissing && { critical: true as const }),
       })),
   )
+}
+
+/** The forecast does not show this while another replica can take over, or at an asynchronous site. */
+function replicasBehind(service: Status["services"][number]): readonly Problem[] {
+  const { name, maintenance, replicas = [] } = service
+  if (maintenance || !replicas.some(({ role }) => role === "primary")) return []
+  return replicas
+    .filter(({ role, in_sync }) => role === "waiting" && !in_sync)
+    .filter(({ notes = [] }) => notes.every(({ effect }) => effect === "info"))
+    .map(({ node }) =>
+      problemOf({
+        ...{ code: "replica-note", node, service: name },
+        detail: "the replica has not caught up with the primary",
+        remedy:
+          "If this lasts, check that it can reach the service's port on the primary, and read its node's log.",
+      }),
+    )
 }
 
 function waitingWrites({ name, writes_wait_for: count }: Status["services"][number]): readonly Problem[] {

@@ -50,7 +50,8 @@ export const roles: Readonly<Record<ReplicaStatus["role"], Explanation>> = {
   },
   following: { means: "The replica replicates from the primary and keeps up with it.", advice: nothing },
   waiting: {
-    means: "The replica is not keeping up with the primary, or there is no primary.",
+    means:
+      "The replica is not keeping up with the primary, which degrades the status, or there is no primary.",
     advice: "If it persists, read the service's own output in that agent's log.",
   },
   away: { means: "The node of the replica is not in the ring.", advice: "Start its agent." },

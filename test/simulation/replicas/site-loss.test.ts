@@ -111,6 +111,26 @@ test("without the key the status says that a takeover needs accept-loss, and sta
   expect(world.active(ledger)).toEqual([])
 })
 
+test.each([
+  ["one of three", "1x3", {}, 3],
+  ["the only one at an asynchronous site", "2x1", {}, 2],
+  ["one of two at a site that is in sync", "2x2", inSync, 4],
+] as const)("a replica that cannot follow degrades the status: %s", (_, layout, keys, id) => {
+  const world = started(layout, keys)
+  const untilAll = (kind: string) =>
+    until(world, () => running(world).every((each) => kindAt(world, each) === kind))
+  untilAll("healthy")
+  // A firewall drops the database's port, and the agents still hear each other.
+  world.replicas.cuts.add(`1>${id}`).add(`${id}>1`)
+  world.run(20_000)
+  for (const each of running(world)) {
+    expect(kindAt(world, each)).toBe("degraded")
+    expect(textAt(world, each)).toContain(`ledger on n${id}: the replica has not caught up`)
+  }
+  heal(world)
+  untilAll("healthy")
+})
+
 test("after a cut no site reports survived, and the alert is resolved when the other site is in sync again", () => {
   const world = started("2x1", { ...inSync, patience: millis(1_000) })
   world.cut(2, "@witness")
