@@ -1,5 +1,6 @@
 /** [LC9] Links are added, removed and renumbered while agents run. */
 import { describe, expect, test } from "vitest"
+import { nodeId } from "../../../protocol/units.ts"
 import { type Plain, twoSites } from "../../support/config-builder.ts"
 import { apply, changeableWorld, cluster, versions } from "../../support/configurations.ts"
 import type { World } from "../world/world.ts"
@@ -59,6 +60,23 @@ describe.each([
     expect(world.answers.at(-1)?.result).toMatchObject({ reason: "links-down" })
     expect(apply(world, 1, on([0], 2, base(2)))).toContain("version 2 is active")
   })
+})
+
+test("[R17] a member that stores a change last does not take the others for lossy", () => {
+  const timings = { retransmit_ms: 120, gather_wait_ms: 200, lease_ms: 1_000 }
+  const withLinks = (networks: readonly number[], version: number) => ({ ...on(networks, version), timings })
+  const world = started(withLinks([0], 1))
+  const late = world.hosts.get(nodeId(1))
+  const event = world.event.bind(world)
+  world.event = (id, happened) => {
+    if (late !== undefined && late.diskFreeAt < world.now + 290) late.diskFreeAt = world.now + 300
+    event(id, happened)
+  }
+  for (const [index, networks] of [[0, 1], [1]].entries()) {
+    expect(apply(world, 1, withLinks(networks, index + 2))).toContain("is active")
+    world.run(5_000)
+  }
+  expect(world.log.filter(({ event }) => event === "peer-unsteady")).toEqual([])
 })
 
 test("a serial line is removed only if another link is known to work", () => {
