@@ -259,6 +259,11 @@ export const namedSeeds: readonly NamedSeed[] = [
     hasSlowCopies: true,
     why: "[RS14] a primary stopped again and again for a move to a replica that had not connected",
   },
+  {
+    seed: 1798563378,
+    ledger: "replicas",
+    why: "[V12] the oracle took an inherited write for the first one after all records were lost",
+  },
 ]
 
 /** Seeds of `--emergencies`. `npm test` replays all of them. */

@@ -49,8 +49,11 @@ export class Books {
   readonly #diskOf: DiskOf
   readonly #violated: (rule: string, what: string) => void
   #sets: readonly InSyncSet[] | undefined
-  /** All records of these services were lost, so the next activation may have a lower epoch (SPEC V12.10). */
-  readonly #renumbered = new Set<ServiceName>()
+  /**
+   * All records of these services were lost, so the next activation may have a lower epoch (SPEC V12.10). The
+   * values are the data on the disks at that time, which that activation may be the first to show to clients.
+   */
+  readonly #renumbered = new Map<ServiceName, readonly Data[]>()
   /** Keys `node:service`: its promotion may lose writes. */
   readonly #excused = new Set<string>()
   /** Such a promotion has happened. */
@@ -87,7 +90,8 @@ export class Books {
 
   acknowledge(node: NodeId, service: ServiceName, write: Write): void {
     const before = this.#acknowledged.get(service)
-    const isRenumbered = write.epoch !== before?.epoch && this.#renumbered.delete(service)
+    const isInherited = this.#renumbered.get(service)?.some((data) => contains(data, write)) === true
+    const isRenumbered = write.epoch !== before?.epoch && !isInherited && this.#renumbered.delete(service)
     if (before !== undefined && !isRenumbered && compareActivations(write.epoch, before.epoch) < 0) {
       if (contains(before, write)) return
       this.#violated("I7", `node ${node} acknowledges at ${write.epoch}, after ${before.epoch}`)
@@ -164,7 +168,10 @@ export class Books {
   #dropForgotten(): void {
     const hosts = [...this.#hosts.values()]
     if (this.#sets === undefined || hosts.some(({ disk }) => disk?.inSync !== undefined)) return
-    for (const { service } of this.#sets) this.#renumbered.add(service)
+    for (const { service } of this.#sets) {
+      const data = [...this.#hosts.keys()].map((id) => this.#dataOf(id, service))
+      this.#renumbered.set(service, data)
+    }
     this.#sets = undefined
   }
 
