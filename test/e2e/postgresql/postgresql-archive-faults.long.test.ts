@@ -53,10 +53,10 @@ it("[PG13] a command that refuses a file which the previous primary archived doe
   await a2.promote(epochs[1])
   lab.unchecked.clear()
   let last = ""
+  const refusals = () => a2.log.split(`file "${twice}" failed too many times`).length - 1
   for (let round = 1; round <= 2; round += 1) {
-    await eventually(() => a2.log.split(`file "${twice}" failed too many times`).length).toBeGreaterThan(
-      round,
-    )
+    // The archiver may give up several times before the file is set aside, so each round needs a new refusal.
+    await eventually(refusals).toBeGreaterThan(round === 1 ? 0 : refusals())
     await eventually(() => noteOf(a2, "archive")).toContain(`info: the archiver refuses ${twice}`)
     last = await lab.fill(a2)
     await eventually(() => lab.archived).toContain(last)
