@@ -26,10 +26,9 @@ it("a second site joins, and gets a service by a switchover", async () => {
 it("the running cluster gets the metro timings and leaves them again, and its service keeps its epoch", async () => {
   const { machines } = cluster
   const run = (command: string) => machines.must("b1", `quorumbeat ${command}`)
-  const epoch = async () => JSON.parse(await run("status --json || true")).status.services[0].epoch
   const checked = async () => JSON.parse(await run("config check /etc/quorumbeat/cluster.toml --json"))
-  const before = await epoch()
-  expect(before).toMatch(/^\d+\./)
+  const before = await cluster.activation("b1", "web")
+  expect(before).toMatch(/^b1 \d+\./)
   expect(await run("config wan-profile metro")).toContain("not applied yet")
   expect(await run("config wan-profile metro --yes")).toContain("take effect automatically about")
   expect(await run("config wan-profile metro --yes")).toContain("nothing has changed")
@@ -45,5 +44,5 @@ it("the running cluster gets the metro timings and leaves them again, and its se
   )
   expect(await checked()).toMatchObject({ between_sites: { wan_profile: "standard" } })
   await cluster.healthy("a1", "b1")
-  expect(await epoch()).toBe(before)
+  expect(await cluster.activation("b1", "web")).toBe(before)
 }, 150_000)
