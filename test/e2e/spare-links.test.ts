@@ -105,7 +105,7 @@ describe("a serial line", () => {
   })
 })
 
-it("no process of a spare link waits for collector threads at real-time priority", () => {
+it("the processes of spare links run without V8's collector threads", () => {
   const processes = [...processesFor("serial"), ...processesFor("disk")]
   expect(processes).toHaveLength(4)
   for (const pid of processes)
