@@ -5,7 +5,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach } from "vitest"
 import { Lab, type LabPlan } from "../support/cluster/lab.ts"
 import type { SitePlan } from "../support/cluster/layout.ts"
-import { mayCreateNamespaces } from "../support/needs.ts"
 
 export { Lab, type LabPlan, lease, timeout } from "../support/cluster/lab.ts"
 
@@ -38,7 +37,7 @@ export function useLab(plan: LabPlan): Lab {
 
 /** Like `useLab`, for a subclass. */
 export function withHooks<Kind extends Lab>(lab: Kind): Kind {
-  beforeAll(() => lab.open({ inMemory: mayCreateNamespaces() }))
+  beforeAll(() => lab.open())
   beforeEach(() => lab.restore())
   afterEach(({ task }) => lab.examine(task.result?.state === "fail"))
   afterAll(() => lab.close())

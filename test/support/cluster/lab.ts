@@ -22,7 +22,6 @@ import { type ClusterSettings, serviceName } from "./cluster-toml.ts"
 import { lastWords } from "./last-words.ts"
 import type { ClusterLayout } from "./layout.ts"
 import { compareEpochs, type Ledger, type Write } from "./ledger.ts"
-import { keepInMemory } from "./memory.ts"
 import { now, pace, waitFor } from "./waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "./workplace.ts"
 
@@ -71,7 +70,6 @@ export class Lab {
   readonly plan: LabPlan
   readonly #exitStatuses = new Map<number, number | null>()
   #workplace: Workplace | undefined
-  #leaveMemory: ((keepsFiles: boolean) => void) | undefined
   #cluster: Cluster | undefined
   #machines: Machines | undefined
   #guardian: ChildProcessByStdio<Writable, null, null> | undefined
@@ -105,12 +103,10 @@ export class Lab {
     return this.cluster.agent(name)
   }
 
-  /** `inMemory` is for a lab that shares the disk with other tests, and has a mount namespace of its own. */
-  async open({ inMemory = false } = {}): Promise<void> {
+  async open(): Promise<void> {
     this.#watchProcesses()
     this.#workplace = await createWorkplace(`e2e-${this.plan.name}`)
     const { directory, program } = this.#workplace
-    if (inMemory) this.#leaveMemory = keepInMemory(directory)
     const { machines, sites, profile = "industrial", timings = {} } = this.plan
     const names = sites.flatMap(({ nodes }) => nodes)
     this.#machines = machines && new Machines({ ...machines, names, folder: join(directory, "machines") })
@@ -220,7 +216,6 @@ export class Lab {
     endAll()
     this.#guardian?.stdin.end()
     if (this.#workplace === undefined) return
-    this.#leaveMemory?.(this.#failed)
     if (this.#failed) process.stderr.write(`logs and traces: ${this.#workplace.directory}\n`)
     else removeWorkplace(this.#workplace)
   }

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os"
 import { dirname, join, resolve } from "node:path"
 import { build, type Patch } from "../../../node-agent/build.ts"
 import { endAll } from "./child.ts"
+import { keepInMemory, leaveMemory } from "./memory.ts"
 
 export interface Workplace {
   readonly directory: string
@@ -21,6 +22,7 @@ export const builtProgram = "TEST_BUILT_PROGRAM"
  */
 export async function createWorkplace(purpose: string, patches: readonly Patch[] = []): Promise<Workplace> {
   const directory = mkdtempSync(join(tmpdir(), `quorumbeat-${purpose}-`))
+  keepInMemory(directory)
   const built = process.env[builtProgram]
   if (built !== undefined && patches.length === 0) return { directory, program: built }
   const bin = join(directory, "bin")
@@ -35,6 +37,7 @@ export async function createWorkplace(purpose: string, patches: readonly Patch[]
 }
 
 export function removeWorkplace({ directory }: Workplace): void {
+  leaveMemory(directory)
   rmSync(directory, { recursive: true, force: true })
 }
 

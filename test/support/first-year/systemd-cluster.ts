@@ -7,7 +7,6 @@ import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { agentPackage, witnessPackage } from "../../../node-agent/packaging/packages.ts"
 import { Child } from "../cluster/child.ts"
-import { keepInMemory } from "../cluster/memory.ts"
 import { now, waitFor } from "../cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../cluster/workplace.ts"
 import type { Container } from "../containers/container.ts"
@@ -31,7 +30,6 @@ export interface RequestCount {
 export class SystemdCluster {
   readonly containers: Containers
   readonly #workplace: Workplace
-  readonly #leaveMemory: ReturnType<typeof keepInMemory>
 
   /** Follow it with `start`, and always with `end`. */
   static async create(name: string, plan: SystemdClusterPlan = {}): Promise<SystemdCluster> {
@@ -40,7 +38,6 @@ export class SystemdCluster {
 
   private constructor(workplace: Workplace, plan: SystemdClusterPlan) {
     this.#workplace = workplace
-    this.#leaveMemory = keepInMemory(workplace.directory)
     this.containers = new Containers(workplace, {
       ...plan,
       names: ["a1", "a2", "witness", ...(plan.spares ?? [])],
@@ -157,7 +154,6 @@ export class SystemdCluster {
 
   async end(): Promise<void> {
     await this.containers.end()
-    this.#leaveMemory?.(false)
     removeWorkplace(this.#workplace)
   }
 }

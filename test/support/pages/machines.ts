@@ -11,7 +11,6 @@ import { fetchStatus } from "../../../node-agent/cli/agent-client.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { CommandFailure } from "../../../node-agent/processes/output.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
-import { keepInMemory } from "../cluster/memory.ts"
 import { waitFor } from "../cluster/waiting.ts"
 import type { Workplace } from "../cluster/workplace.ts"
 import type { Machine } from "../machines/machine.ts"
@@ -30,7 +29,6 @@ export interface Outcome {
 export class PageMachines {
   readonly #workplace: Workplace
   readonly #machines: Machines
-  readonly #leaveMemory: ReturnType<typeof keepInMemory>
   #environment: Readonly<Record<string, string>> = {}
   #commands = 0
 
@@ -41,7 +39,6 @@ export class PageMachines {
     { sites, disks }: Pick<MachinesPlan, "sites" | "disks"> = {},
   ) {
     this.#workplace = workplace
-    this.#leaveMemory = keepInMemory(workplace.directory)
     this.#install()
     const own = ["quorumbeat*"]
     this.#machines = new Machines({
@@ -191,7 +188,6 @@ export class PageMachines {
 
   async end(): Promise<void> {
     await this.#machines.remove()
-    this.#leaveMemory?.(true)
   }
 
   /** What a clone has in /opt/quorumbeat after `npm ci`, as far as the pages use it. */

@@ -4,7 +4,8 @@
  */
 import { basename } from "node:path"
 import { it } from "vitest"
-import { missingFor, treatmentOf } from "../needs.ts"
+import { saveWhatIsLeft, useMemory } from "../cluster/memory.ts"
+import { mayCreateNamespaces, missingFor, treatmentOf } from "../needs.ts"
 import NativeRunner from "./native-runner.ts"
 
 // biome-ignore lint/style/noDefaultExport: Vitest takes the runner from there.
@@ -14,6 +15,7 @@ export default class NeedsRunner extends NativeRunner {
     const needs = `needs ${missing.join(", ")}`
     switch (treatmentOf(missing, process.env.CI === "true")) {
       case "run":
+        if (mayCreateNamespaces()) useMemory()
         return super.importFile(path)
       case "skip":
         return it.skip(needs)
@@ -22,5 +24,10 @@ export default class NeedsRunner extends NativeRunner {
           throw new Error(`this machine lacks ${missing.join(", ")}`)
         })
     }
+  }
+
+  override onAfterRunFiles(): void {
+    saveWhatIsLeft()
+    super.onAfterRunFiles()
   }
 }
