@@ -24,7 +24,7 @@ import { stepWallClock } from "./wall-clock.ts"
 
 export interface Measurement {
   readonly adjustment: string
-  /** How much slower the adjusted clock ran than the raw one where both were furthest apart, in ppm. */
+  /** How much slower the adjusted clock ran than the raw one when it was slowest, in ppm. */
   readonly slowdown_ppm: number
   /** How long before the end of a right the gate closed, if its deadline was handed over as the agent does it. */
   readonly gate_early_ms: number
@@ -166,13 +166,15 @@ async function softdogFires(): Promise<number> {
   }
 }
 
-/** While the gate is open. An offset is removed from the next second on, and less and less. */
+/**
+ * While the gate is open. An offset is removed from the next second on, and less and less. It takes the result that
+ * the agent judges (SPEC A15.3): `adjustment` errs by a thousandth if the machine pauses for 0.2 ms between two readings.
+ */
 async function slowdownMost(): Promise<number> {
-  let most = 0
+  let most = Number.NEGATIVE_INFINITY
   for (let measured = 0; measured < right; measured += right / 10) {
     await sleep(right / 10)
-    clock.compare()
-    if (Math.abs(clock.adjustment) > Math.abs(most)) most = -clock.adjustment
+    most = Math.max(most, clock.compare())
   }
   return most
 }
