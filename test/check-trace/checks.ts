@@ -22,7 +22,8 @@ export function checkTraces({ rights, exercises, agreements }: Traces, uncertain
   const violations = [
     ...found.flatMap(({ text, isSure }) => (isSure ? [text] : [])),
     ...fallingEpochs(rights, uncertainty),
-    ...disagreements(agreements),
+    ...differingStates(agreements),
+    ...differingRings(agreements),
   ]
   return { violations: [...new Set(violations)], undecided: found.filter(({ isSure }) => !isSure).length }
 }
@@ -111,17 +112,35 @@ function fallingEpochs(rights: readonly Right[], uncertainty: number): readonly 
   return [...violations]
 }
 
-/** A membership has one set of members, and a message yields the same state on all of them; ring sequences rise. */
-function disagreements(agreements: readonly Agreement[]): readonly string[] {
+/**
+ * A message yields the same state on all members, apart from the settings. The only digest of an agent before 0.4.0
+ * includes those, so it is comparable with a newer agent's until the site learns an order that its ring did not deliver.
+ */
+function differingStates(agreements: readonly Agreement[]): readonly string[] {
+  const ahead = new Map<string, number>()
+  for (const each of agreements.filter(({ hasOutsideOrder }) => hasOutsideOrder))
+    ahead.set(each.site, Math.min(sequenceOf(each), ahead.get(each.site) ?? Infinity))
+  const [older, newer] = [new Map<string, Agreement>(), new Map<string, Agreement>()]
+  return agreements.flatMap((each) => {
+    const { node, site, ring, number } = each
+    const key = `${site} ${ring} ${number}`
+    const [own, others] = each.agreed === undefined ? [older, newer] : [newer, older]
+    const peer = firstOf(own, key, each)
+    const other = sequenceOf(each) < (ahead.get(site) ?? Infinity) ? others.get(key) : undefined
+    return [
+      ...((peer.agreed ?? peer.digest) === (each.agreed ?? each.digest) ? [] : [peer]),
+      ...(other === undefined || other.digest === each.digest ? [] : [other]),
+    ].map((first) => `[I4] ${site}: nodes ${first.node} and ${node} differ after ${number} in ring ${ring}`)
+  })
+}
+
+/** A membership has one set of members, and ring sequences rise. */
+function differingRings(agreements: readonly Agreement[]): readonly string[] {
   const violations: string[] = []
-  const states = new Map<string, Agreement>()
   const rings = new Map<string, Agreement>()
   const lasts = new Map<number, Agreement>()
   for (const each of agreements) {
-    const { node, site, ring, number } = each
-    const state = firstOf(states, `${site} ${ring} ${number}`, each)
-    if (state.agreed && each.agreed ? state.agreed !== each.agreed : state.digest !== each.digest)
-      violations.push(`[I4] ${site}: nodes ${state.node} and ${node} differ after ${number} in ring ${ring}`)
+    const { node, site, ring } = each
     const view = firstOf(rings, `${site} ${ring}`, each)
     if (view.members !== each.members)
       violations.push(`[R9] ${site}: ring ${ring} has members ${view.members} and ${each.members}`)

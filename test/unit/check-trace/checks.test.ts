@@ -37,6 +37,16 @@ class Trace {
     return this.add(at, { state: { ring, members, number, digest } })
   }
 
+  /** As from 0.4.0, with a second digest that leaves out the settings. */
+  agreeOn(at: number, ring: string, digest: string, agreed: string): this {
+    return this.add(at, { state: { ring, members: [1, 2, 3], number: "1.5", digest, agreed } })
+  }
+
+  store(at: number, event: Content, value: string): this {
+    const orders = [{ kind: "wanted", subject: "ledger", value }]
+    return this.add(at, { event, effects: [{ kind: "persist", state: { orders } }] })
+  }
+
   toString(): string {
     return `${this.#lines.join("\n")}\n`
   }
@@ -119,6 +129,38 @@ describe("[I4] members of a membership", () => {
       "[I4] north: nodes 1 and 2 differ after 1.5 in ring 1.1.1",
     ])
     expect(violations([one, new Trace(3, "south").agree(12, "1.1.1", "1.5", "bb")])).toEqual([])
+  })
+
+  describe("with an agent before 0.4.0, whose digest includes the settings", () => {
+    const older = new Trace(1).agree(10, "2.1.1", "1.5", "stopped", [1, 2, 3])
+    const ring = { kind: "datagram-received", link: 0 }
+    const wan = { kind: "datagram-received", link: "wan" }
+    const differing = ["[I4] north: nodes 1 and 2 differ after 1.5 in ring 2.1.1"]
+
+    test.each([wan, { kind: "witness-replied" }])(
+      "[OR3] an order from outside is no violation: %o",
+      (event) => {
+        const newer = new Trace(2).store(5, event, "running").agreeOn(12, "2.1.1", "running", "aa")
+        expect(violations([older, newer])).toEqual([])
+        const third = (agreed: string) => new Trace(3).agreeOn(14, "2.1.1", "running", agreed)
+        expect(violations([older, newer, third("aa")])).toEqual([])
+        expect(violations([older, newer, third("bb")])).toEqual([
+          "[I4] north: nodes 2 and 3 differ after 1.5 in ring 2.1.1",
+        ])
+      },
+    )
+
+    test("a difference is found if all orders came through the ring", () => {
+      const newer = new Trace(2).store(5, ring, "running").store(6, wan, "running")
+      expect(violations([older, newer.agreeOn(12, "2.1.1", "running", "aa")])).toEqual(differing)
+    })
+
+    test("a difference is found in the rings before the order", () => {
+      const newer = new Trace(2).agreeOn(12, "2.1.1", "running", "aa")
+      expect(violations([older, newer.store(20, wan, "running").agreeOn(22, "3.1.1", "cc", "dd")])).toEqual(
+        differing,
+      )
+    })
   })
 
   test("[R9] one ring with two lists of members, [R8] a sequence that falls", () => {
