@@ -92,6 +92,27 @@ test("[O7] a preference for a node that is away is accepted, and the answer says
   expect(world.runUntil(() => world.active("ledger").join() === "3", 20_000)).toBe(true)
 })
 
+test("[O7] [S10] a move to a node at the migration threshold names the cleanup that it needs", () => {
+  const limited = service("ledger", { ...selfLease, migration_threshold: 1 })
+  const world = new World(calmConfigOf("1x3", { service: [limited] }), { seed: 1 })
+  world.services.failing.add("1:ledger")
+  world.start()
+  expect(world.runUntil(() => world.active("ledger").join() === "2", 30_000)).toBe(true)
+  world.services.failing.clear()
+  const move = { kind: "service-move", service: ledger, to: nodeId(1) } as const
+  const obstacle = "n1 has reached the migration threshold (quorumbeat service cleanup ledger)"
+  // The end of the backoff changes nothing, so the answer must not name it.
+  expect(answerTo(world, { ...move, once: true })).toBe(`refused: ${obstacle}, so ledger is not moved`)
+  world.run(10_000)
+  expect(answerTo(world, move)).toBe(
+    `done: service-move is ordered; ${obstacle}, so ledger moves there once that is resolved`,
+  )
+  world.run(10_000)
+  expect(world.active("ledger")).toEqual([2])
+  answerTo(world, { kind: "service-cleanup", service: ledger })
+  expect(world.runUntil(() => world.active("ledger").join() === "1", 20_000)).toBe(true)
+})
+
 test("[O7] a start is not called impossible while the nodes are still probing the service", () => {
   const world = changeableWorld(cluster(3, 1), 1)
   world.start()

@@ -95,6 +95,20 @@ export function obstacleOf(node: ServiceState, candidacy: Candidacy, member: Nod
   )
 }
 
+/** Like `obstacleOf`, for a move. The migration threshold outlasts a backoff, unless the node is the last resort. */
+export function obstacleToMove(
+  node: ServiceState,
+  candidacy: Candidacy,
+  member: NodeId,
+): Exclusion | undefined {
+  const { service, record } = candidacy
+  const obstacle = obstacleOf(node, candidacy, member)
+  if (obstacle !== undefined && obstacle.code !== "backing-off") return obstacle
+  if (failuresOn(record, member) < thresholdOf(service)) return obstacle
+  const isLastResort = record.assignment === undefined && targetOf(node, candidacy) === member
+  return isLastResort ? undefined : { code: "at-threshold", service: service.name }
+}
+
 /** The view as it would be once every node has met the obstacle that it expects. For forecasts only. */
 export function withExpectedObstacles(view: View): View {
   const met = (reported: ReportedPhase): ReportedPhase =>

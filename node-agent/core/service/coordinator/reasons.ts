@@ -51,7 +51,7 @@ export type RevokeReason =
 export type Exclusion =
   | { readonly code: keyof typeof fixedExclusions }
   | { readonly code: "backing-off"; readonly failures: number; readonly seconds: number }
-  | { readonly code: "anti-affinity" | "colocation"; readonly service: ServiceName }
+  | { readonly code: "anti-affinity" | "colocation" | "at-threshold"; readonly service: ServiceName }
   | { readonly code: "unable"; readonly detail: string }
   | CheckExclusion
   | DataFlaw
@@ -183,6 +183,8 @@ function exclusionText(exclusion: Exclusion): string {
       const times = exclusion.failures === 1 ? "once" : `${exclusion.failures} times`
       return `failed ${times} and is tried again in ${exclusion.seconds} s`
     }
+    case "at-threshold":
+      return `has reached the migration threshold (quorumbeat service cleanup ${exclusion.service})`
     case "rolled-back":
       return `has lost some of its data (it ends at ${exclusion.position}; ${exclusion.source} remembers ${exclusion.mark})`
     case "anti-affinity":

@@ -16,8 +16,8 @@ import { abilityAt, isWithoutTicket, orderedMove, siteOf } from "../../ticket/in
 import { takeoverAt, takeoversOfTicket } from "../../ticket/reports/standby-reports.ts"
 import {
   candidacyOf,
-  obstacleOf,
   obstaclesHere,
+  obstacleToMove,
   targetOf,
   withExpectedObstacles,
 } from "../coordinator/candidates.ts"
@@ -114,7 +114,7 @@ export function obstacleOnNode(
 ): string | undefined {
   const candidacy = candidacyOf(node, name, now)
   if (candidacy === undefined || candidacy.record.assignment?.owner === to) return undefined
-  const obstacle = obstacleOf(node, { ...candidacy, view: withExpectedObstacles(candidacy.view) }, to)
+  const obstacle = obstacleToMove(node, { ...candidacy, view: withExpectedObstacles(candidacy.view) }, to)
   // A replica's data is judged only once the ticket is here (SPEC O9.5).
   const isEarly = obstacle?.code === "awaiting-sites" || obstacle?.code === "position-unknown"
   if (isEarly && isWithoutTicket(node, candidacy.service)) return undefined
