@@ -95,7 +95,7 @@ export function obstacleOf(node: ServiceState, candidacy: Candidacy, member: Nod
   )
 }
 
-/** Like `obstacleOf`, for a move. The migration threshold outlasts a backoff, unless the node is the last resort. */
+/** Like `obstacleOf`, for a move. The migration threshold counts too, and outlasts a backoff. */
 export function obstacleToMove(
   node: ServiceState,
   candidacy: Candidacy,
