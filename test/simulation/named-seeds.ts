@@ -264,6 +264,11 @@ export const namedSeeds: readonly NamedSeed[] = [
     ledger: "replicas",
     why: "[V12] the oracle took an inherited write for the first one after all records were lost",
   },
+  {
+    seed: 1798603018,
+    table: quotaFaults,
+    why: "[I5] the oracle missed that a stopped node had the majority under a newer configuration",
+  },
 ]
 
 /** Seeds of `--emergencies`. `npm test` replays all of them. */

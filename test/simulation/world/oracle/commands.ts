@@ -128,10 +128,14 @@ export class AcknowledgedCommands {
   #isHeld(acknowledged: Acknowledged): boolean {
     const { site, entry } = acknowledged
     acknowledged.inMemo ||= has(this.#memoOf(site), entry)
-    const running = [...this.#hosts.values()].filter((host) => host.site === site && host.node !== undefined)
+    const hosts = [...this.#hosts.values()].filter((host) => host.site === site)
+    const running = hosts.filter(({ node }) => node !== undefined)
     const holders = running.filter(({ node }) => node !== undefined && has(node.ordered.commands, entry))
-    const configs = new Set(running.map(({ config }) => config))
-    if (configs.size === 0) return false
+    if (running.length === 0) return false
+    // A stopped node may be the only one with the newest configuration, whose votes count when it returns.
+    const newest = Math.max(...running.map(({ config }) => config.version))
+    const ahead = hosts.filter(({ config, life }) => life > 0 && config.version > newest)
+    const configs = new Set([...running, ...ahead].map(({ config }) => config))
     return [...configs].every((config) => {
       if (!config.sites.some(({ name }) => name === site)) return false
       const { voters, weight, majority } = siteLayout(config, site)
