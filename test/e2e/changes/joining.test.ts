@@ -301,10 +301,12 @@ it("[LC23] a change to an address that does not work yet is named, and finished 
     async () => (await machines.status("a2"))?.status.configuration.unfinished,
   )
   await machines.must("a1", "kill -9 $(cat change.pid)")
-  expect(await machines.on("a2", "quorumbeat status")).toMatchObject({
-    status: 1,
-    output: expect.stringContaining("quorumbeat config resume"),
+  // The first step makes the ring form again, and a node has no rights meanwhile.
+  const shown = await waitFor({ what: "a2 is in the new ring", limit: 20_000, interval: pace }, async () => {
+    const answer = await machines.on("a2", "quorumbeat status")
+    return answer.status === 2 ? undefined : answer
   })
+  expect(shown).toMatchObject({ status: 1, output: expect.stringContaining("quorumbeat config resume") })
   expect((await machines.on("a2", "quorumbeat service add ip 10.0.0.52/24")).output).toContain(
     "is unfinished",
   )

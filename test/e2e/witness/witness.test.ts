@@ -43,6 +43,44 @@ async function move(): Promise<void> {
   expect(JSON.parse(await lab.cluster.quorumbeat("witness", "move", ...files))).toMatchObject({ moved: true })
 }
 
+// This comes first: an agent that a later test kills leaves its beacon behind, and a start by hand during
+// the stop of that one is a failed stop, not a second copy.
+describe("[S22] a service started by hand at the other site", () => {
+  const hasFile = ({ name }: Agent): boolean => existsSync(beaconFile(lab.cluster.layout, name))
+  /** The witness's alerts about services that run twice, oldest first. */
+  const reported = (): readonly string[] =>
+    lab.cluster.receiver.alerts.filter(({ kind }) => kind === "dual-active").map(({ type }) => type)
+  /** Stopped resources are looked at each ten seconds; then alerts wait for their group, and the stop takes its time. */
+  const limit = 3 * timeout
+
+  it("is detected in the heartbeats, reported and stopped, and the rightful one continues", async () => {
+    const running = await waitFor({ what: "the beacon runs", limit, interval: pace }, async () => {
+      const { services } = await lab.statusOf(lab.ownerAgent())
+      const beacon = services.find(({ name }) => name === "beacon")
+      return beacon?.state === "running" && lab.cluster.agents.filter(hasFile).length === 1
+        ? beacon
+        : undefined
+    })
+    const owner = lab.agent(running.owner ?? "")
+    const [intruder = owner] = lab.others(owner)
+    const before = reported().length
+    writeFileSync(beaconFile(lab.cluster.layout, intruder.name), "")
+    const isReported = (type: string): Promise<true> =>
+      waitFor({ what: type, limit }, () => reported().slice(before).includes(type) || undefined)
+    await isReported("incident.opened")
+    await waitFor({ what: "it is stopped", limit }, () => !hasFile(intruder) || undefined)
+    expect(hasFile(owner)).toBe(true)
+    await isReported("incident.resolved")
+    const { services } = await lab.presentStatusOf(owner)
+    expect(services.find(({ name }) => name === "beacon")).toMatchObject({
+      state: "running",
+      owner: running.owner,
+      epoch: running.epoch,
+    })
+    expect(lab.cluster.agents.filter(hasFile)).toEqual([owner])
+  })
+})
+
 describe("[W18] a cluster whose witness moves", () => {
   it("keeps its service and trusts the new object while the sites hear each other", async () => {
     const before = lab.owner()
@@ -137,41 +175,5 @@ describe("[LC20] [W20] a cluster whose witness gets another key", () => {
     const lost = now()
     await owner.kill()
     await lab.succession(before, lost)
-  })
-})
-
-describe("[S22] a service started by hand at the other site", () => {
-  const hasFile = ({ name }: Agent): boolean => existsSync(beaconFile(lab.cluster.layout, name))
-  /** The witness's alerts about services that run twice, oldest first. */
-  const reported = (): readonly string[] =>
-    lab.cluster.receiver.alerts.filter(({ kind }) => kind === "dual-active").map(({ type }) => type)
-  /** Stopped resources are looked at each ten seconds; then alerts wait for their group, and the stop takes its time. */
-  const limit = 3 * timeout
-
-  it("is detected in the heartbeats, reported and stopped, and the rightful one continues", async () => {
-    const running = await waitFor({ what: "the beacon runs", limit, interval: pace }, async () => {
-      const { services } = await lab.statusOf(lab.ownerAgent())
-      const beacon = services.find(({ name }) => name === "beacon")
-      return beacon?.state === "running" && lab.cluster.agents.filter(hasFile).length === 1
-        ? beacon
-        : undefined
-    })
-    const owner = lab.agent(running.owner ?? "")
-    const [intruder = owner] = lab.others(owner)
-    const before = reported().length
-    writeFileSync(beaconFile(lab.cluster.layout, intruder.name), "")
-    const isReported = (type: string): Promise<true> =>
-      waitFor({ what: type, limit }, () => reported().slice(before).includes(type) || undefined)
-    await isReported("incident.opened")
-    await waitFor({ what: "it is stopped", limit }, () => !hasFile(intruder) || undefined)
-    expect(hasFile(owner)).toBe(true)
-    await isReported("incident.resolved")
-    const { services } = await lab.presentStatusOf(owner)
-    expect(services.find(({ name }) => name === "beacon")).toMatchObject({
-      state: "running",
-      owner: running.owner,
-      epoch: running.epoch,
-    })
-    expect(lab.cluster.agents.filter(hasFile)).toEqual([owner])
   })
 })
