@@ -11,6 +11,8 @@ export interface Findings {
   readonly violations: readonly string[]
   /** Overlaps within the clock uncertainty: neither confirmed nor ruled out. */
   readonly undecided: number
+  /** States of agents before 0.4.0 that cannot be compared with those of newer members. */
+  readonly uncompared: number
 }
 
 /** `uncertainty`: the maximum offset between two nodes' clocks, in milliseconds. */
@@ -19,13 +21,18 @@ export function checkTraces({ rights, exercises, agreements }: Traces, uncertain
     ...overlaps("I1", rights.map(asSpan), uncertainty),
     ...overlaps("I2", spansOf(exercises), uncertainty),
   ]
+  const states = differingStates(agreements)
   const violations = [
     ...found.flatMap(({ text, isSure }) => (isSure ? [text] : [])),
     ...fallingEpochs(rights, uncertainty),
-    ...differingStates(agreements),
+    ...states.violations,
     ...differingRings(agreements),
   ]
-  return { violations: [...new Set(violations)], undecided: found.filter(({ isSure }) => !isSure).length }
+  return {
+    violations: [...new Set(violations)],
+    undecided: found.filter(({ isSure }) => !isSure).length,
+    uncompared: states.uncompared,
+  }
 }
 
 /** An interval in which `by` acts for `what`; no other node may. */
@@ -113,25 +120,34 @@ function fallingEpochs(rights: readonly Right[], uncertainty: number): readonly 
 }
 
 /**
- * A message yields the same state on all members, apart from the settings. The only digest of an agent before 0.4.0
+ * A message yields the same state on all members, apart from the settings. The digest of an agent before 0.4.0
  * includes those, so it is comparable with a newer agent's until the site learns an order that its ring did not deliver.
  */
-function differingStates(agreements: readonly Agreement[]): readonly string[] {
+function differingStates(agreements: readonly Agreement[]): Pick<Findings, "violations" | "uncompared"> {
   const ahead = new Map<string, number>()
   for (const each of agreements.filter(({ hasOutsideOrder }) => hasOutsideOrder))
     ahead.set(each.site, Math.min(sequenceOf(each), ahead.get(each.site) ?? Infinity))
   const [older, newer] = [new Map<string, Agreement>(), new Map<string, Agreement>()]
-  return agreements.flatMap((each) => {
+  const violations: string[] = []
+  let uncompared = 0
+  for (const each of agreements) {
     const { node, site, ring, number } = each
     const key = `${site} ${ring} ${number}`
-    const [own, others] = each.agreed === undefined ? [older, newer] : [newer, older]
-    const peer = firstOf(own, key, each)
-    const other = sequenceOf(each) < (ahead.get(site) ?? Infinity) ? others.get(key) : undefined
-    return [
-      ...((peer.agreed ?? peer.digest) === (each.agreed ?? each.digest) ? [] : [peer]),
-      ...(other === undefined || other.digest === each.digest ? [] : [other]),
-    ].map((first) => `[I4] ${site}: nodes ${first.node} and ${node} differ after ${number} in ring ${ring}`)
-  })
+    const compare = (first: Agreement, field: "digest" | "agreed"): void => {
+      if (first[field] !== each[field])
+        violations.push(
+          `[I4] ${site}: nodes ${first.node} and ${node} differ after ${number} in ring ${ring}`,
+        )
+    }
+    const isOlder = each.isOlder === true || each.agreed === undefined
+    compare(firstOf(isOlder ? older : newer, key, each), isOlder ? "digest" : "agreed")
+    const other = (isOlder ? newer : older).get(key)
+    if (other === undefined) continue
+    if (sequenceOf(each) < (ahead.get(site) ?? Infinity)) compare(other, "digest")
+    else if (other.agreed !== undefined && each.agreed !== undefined) compare(other, "agreed")
+    else uncompared += 1
+  }
+  return { violations, uncompared }
 }
 
 /** A membership has one set of members, and ring sequences rise. */

@@ -33,11 +33,15 @@ function main(): number {
     return refuse(
       "the traces come from several machines: give the maximum clock offset with --clock-uncertainty-ms",
     )
-  const { violations, undecided } = checkTraces(traces, uncertainty)
+  const { violations, undecided, uncompared } = checkTraces(traces, uncertainty)
   console.log(summaryOf(traces, files.length))
   console.log(clockOf(traces, uncertainty))
   if (undecided > 0)
     console.log(`${undecided} overlaps within the uncertainty: neither confirmed nor ruled out`)
+  if (uncompared > 0)
+    console.log(
+      `${uncompared} deliveries not compared: agents before 0.4.0 trace their state with the settings`,
+    )
   for (const violation of violations) console.log(violation)
   console.log(violations.length === 0 ? "no violations" : `${violations.length} violations`)
   return violations.length === 0 ? 0 : 1

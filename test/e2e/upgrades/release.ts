@@ -1,6 +1,6 @@
 /** The executable of a released version, from `test/fixtures`. */
 import { execFileSync } from "node:child_process"
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs"
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { afterAll } from "vitest"
@@ -14,7 +14,18 @@ export function useRelease(version: Release): string {
   const directory = mkdtempSync(join(tmpdir(), `quorumbeat-${version}-`))
   afterAll(() => rmSync(directory, { recursive: true, force: true }))
   execFileSync("tar", ["xzf", join(root, "test/fixtures", version, "program.tar.gz"), "-C", directory])
+  traceWithoutSettings(join(directory, version === "0.1.0" ? "agent.js" : "realtime.js"))
   // workerd and koffi are installed packages, which the program looks for from where it is.
   symlinkSync(join(root, "node_modules"), join(directory, "node_modules"))
   return join(directory, "quorumbeat.js")
+}
+
+/** Adds the digest without the settings to the release's trace, so that I4 can be checked in mixed rings. */
+function traceWithoutSettings(file: string): void {
+  const source = readFileSync(file, "utf8")
+  const stateLine = /(const digest = (\S+)JSON\.stringify\(ordered\)(.*);\s+const state = \{)/
+  if (!stateLine.test(source)) throw new Error(`${file} does not trace its state as expected`)
+  const settings = '["mode", "wanted", "maintenance", "preferred", "standby"]'
+  const text = `JSON.stringify(ordered, (name, value) => ${settings}.includes(name) ? undefined : value)`
+  writeFileSync(file, source.replace(stateLine, `$1 isOlder: true, agreed: $2${text}$3,`))
 }

@@ -54,8 +54,12 @@ class Trace {
 
 const ns = (ms: number): string => String(Math.round(ms * 1e6))
 
+function findings(traces: readonly Trace[], uncertainty = 0) {
+  return checkTraces(mergeTraces(traces.map(String)), uncertainty)
+}
+
 function violations(traces: readonly Trace[], uncertainty = 0): readonly string[] {
-  return checkTraces(mergeTraces(traces.map(String)), uncertainty).violations
+  return findings(traces, uncertainty).violations
 }
 
 describe("[I1] two nodes with the right to act at once", () => {
@@ -150,6 +154,15 @@ describe("[I4] members of a membership", () => {
       },
     )
 
+    test("after such an order, the digest without settings is compared, or its absence is counted", () => {
+      const newer = new Trace(2).store(5, wan, "running").agreeOn(12, "2.1.1", "running", "aa")
+      const state = { ring: "2.1.1", members: [1, 2, 3], number: "1.5", digest: "stopped", isOlder: true }
+      const patched = (agreed: string) => new Trace(1).add(10, { state: { ...state, agreed } })
+      expect(findings([patched("aa"), newer])).toMatchObject({ violations: [], uncompared: 0 })
+      expect(violations([patched("bb"), newer])).toEqual(differing)
+      expect(findings([older, newer])).toMatchObject({ violations: [], uncompared: 1 })
+    })
+
     test("a difference is found if all orders came through the ring", () => {
       const newer = new Trace(2).store(5, ring, "running").store(6, wan, "running")
       expect(violations([older, newer.agreeOn(12, "2.1.1", "running", "aa")])).toEqual(differing)
@@ -184,7 +197,7 @@ describe("clocks", () => {
 
   test("what lies within the uncertainty is neither shown nor excluded", () => {
     const merged = mergeTraces(machines(385).map(String))
-    expect(checkTraces(merged, 5)).toEqual({ violations: [], undecided: 1 })
+    expect(checkTraces(merged, 5)).toEqual({ violations: [], undecided: 1, uncompared: 0 })
     expect(checkTraces(merged, 4).violations).toHaveLength(1)
   })
 })
