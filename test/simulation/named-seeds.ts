@@ -269,6 +269,11 @@ export const namedSeeds: readonly NamedSeed[] = [
     table: quotaFaults,
     why: "[I5] the oracle missed that a stopped node had the majority under a newer configuration",
   },
+  {
+    seed: 1798595862,
+    ledger: "replicas",
+    why: "[RS17] the simulator's operator edited the only in-sync node out of the file, and accepted no loss",
+  },
 ]
 
 /** Seeds of `--emergencies`. `npm test` replays all of them. */

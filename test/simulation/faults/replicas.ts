@@ -84,6 +84,17 @@ export function decideIfAsked(world: World): void {
     world.command(host.id, { kind: "service-accept-loss", service: ledger, node: host.id })
 }
 
+/** A file that was edited by hand names no node of the in-sync set. The operator names one that it has (SPEC RS17). */
+export function decideAfterEdit(world: World): void {
+  const inSync = world.books.newest(ledger)?.nodes
+  for (const { id, node, disk } of world.hosts.values()) {
+    const able = node?.config.services.find(({ name }) => name === ledger)?.nodes ?? []
+    const isEdited = disk?.configuration?.document == null
+    if (isEdited && able[0] === id && inSync?.every((each) => !able.includes(each)))
+      world.command(id, { kind: "service-accept-loss", service: ledger, node: id, create: true })
+  }
+}
+
 /** Whether the primary acknowledges a write within `limit` ms. */
 export function takesWrites(world: World, limit: number): boolean {
   const { books } = world

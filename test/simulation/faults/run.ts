@@ -16,7 +16,7 @@ import { documentOf, readDocument, type Tables } from "./documents.ts"
 import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
 import { deceivedIn, liarIn, liesWithHonestVotes } from "./liar.ts"
-import { decideIfAsked, moveSharedTicket, takesWrites } from "./replicas.ts"
+import { decideAfterEdit, decideIfAsked, moveSharedTicket, takesWrites } from "./replicas.ts"
 import { dataFaults, type FaultKind, type FaultTable, quotaFaults, replicaFaults } from "./tables.ts"
 import { describeTopology, drawTopology, type Ledger, withMetro } from "./topology.ts"
 
@@ -294,6 +294,7 @@ function recover(
       }
     }
     if (hasDatabase) decideIfAsked(world)
+    if (hasDatabase && world.now - from > bound / 2) decideAfterEdit(world)
     moveCompanions(world)
     if (hasDatabase && world.now - from > bound / 2) moveSharedTicket(world)
     if (world.runUntil(() => missing().length === 0, commandEvery) && hasDatabase)
