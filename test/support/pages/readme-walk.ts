@@ -78,9 +78,10 @@ export class ReadmeWalk {
       // No editor, redirection or second command.
       expect(command).toMatch(/^(apt install|quorumbeat) [\w ./-]+$/)
       const container = this.#containers.of(machine)
-      // The status is up to a second old, and no operator types as fast as this one.
+      // No operator types as fast as this one. The status is up to a second old, and just after a join the
+      // forecast still allows for the witness's vote for the earlier membership.
       if (command === "quorumbeat status")
-        await container.until(`${command} | grep 'next failure  *survived'`)
+        await container.until(`${command} | grep 'next failure  *survived.* within [0-9]\\.[0-9] s'`)
       const terminal = container.atTerminal(await this.#filled(command))
       this.#previous = terminal
       open.push(this.#attend(terminal, dialogue))
