@@ -1,6 +1,7 @@
 /** Faults that matter to the service with replicas: of whole sites, of its instances, and an operator who accepts a loss of writes. */
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { type Host, localTime } from "../../../node-agent/simulation/machine.ts"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { serviceName, siteId } from "../../../protocol/units.ts"
 import type { World } from "../world/world.ts"
 import type { ReplicaFaultKind } from "./tables.ts"
@@ -84,13 +85,18 @@ export function decideIfAsked(world: World): void {
     world.command(host.id, { kind: "service-accept-loss", service: ledger, node: host.id })
 }
 
-/** A file that was edited by hand names no node of the in-sync set. The operator names one that it has (SPEC RS17). */
-export function decideAfterEdit(world: World): void {
+/**
+ * An edit by hand has taken every node of the in-sync set out of the service. The operator names one that is left (SPEC RS17).
+ * `files`: the first one, and all that were written by hand since.
+ */
+export function decideAfterEdit(world: World, files: readonly ClusterConfig[]): void {
+  const nodesIn = ({ services }: ClusterConfig) => services.find(({ name }) => name === ledger)?.nodes ?? []
   const inSync = world.books.newest(ledger)?.nodes
-  for (const { id, node, disk } of world.hosts.values()) {
-    const able = node?.config.services.find(({ name }) => name === ledger)?.nodes ?? []
-    const isEdited = disk?.configuration?.document == null
-    if (isEdited && able[0] === id && inSync?.every((each) => !able.includes(each)))
+  const named = files.flatMap(nodesIn)
+  for (const { id, node } of world.hosts.values()) {
+    const file = files.find(({ checksum }) => checksum === node?.config.checksum)
+    const left = file === undefined ? [] : nodesIn(file)
+    if (left[0] === id && inSync?.every((each) => named.includes(each) && !left.includes(each)))
       world.command(id, { kind: "service-accept-loss", service: ledger, node: id, create: true })
   }
 }

@@ -294,7 +294,7 @@ function recover(
       }
     }
     if (hasDatabase) decideIfAsked(world)
-    if (hasDatabase && world.now - from > bound / 2) decideAfterEdit(world)
+    if (hasDatabase && world.now - from > bound / 2) decideAfterEdit(world, files)
     moveCompanions(world)
     if (hasDatabase && world.now - from > bound / 2) moveSharedTicket(world)
     if (world.runUntil(() => missing().length === 0, commandEvery) && hasDatabase)
