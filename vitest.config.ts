@@ -60,8 +60,8 @@ export default defineConfig({
           name: "simulation",
           include: ["test/{simulation,scenarios}/**/*.test.ts"],
           exclude,
-          // Minutes of virtual time, on machines that may be busy with something else.
-          testTimeout: 300_000,
+          // Minutes of virtual time, on a machine that may be busy. A long run has up to fifteen times the seeds.
+          testTimeout: isLongRun ? 3_600_000 : 300_000,
           execArgv: [
             // The simulator runs a tenth faster with Node's own code in large pages, where the kernel has them.
             "--use-largepages=silent",

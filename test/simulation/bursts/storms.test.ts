@@ -10,23 +10,15 @@ import { longAlone, newCluster, Watched, withBriefVotes } from "./watched.ts"
 
 const seeds = Array.from({ length: isLongRun ? 10 : 2 }, (_, index) => index + 1)
 
-test.each(["1x2", "2x1", "2x2", "2x3"] as const)(
-  "[W11] [W30] [W31] [M14] a storm in %s",
-  (layout) => {
-    for (const seed of seeds)
-      expect(storm(configOf(layout, withBriefVotes("always")), seed), `seed ${seed}`).toBeUndefined()
-  },
-  120_000,
-)
+test.each(["1x2", "2x1", "2x2", "2x3"] as const)("[W11] [W30] [W31] [M14] a storm in %s", (layout) => {
+  for (const seed of seeds)
+    expect(storm(configOf(layout, withBriefVotes("always")), seed), `seed ${seed}`).toBeUndefined()
+})
 
-test.each(["2x1", "2x2"] as const)(
-  "[M14] [RS23] a storm in %s with replicas",
-  (layout) => {
-    const config = everywhere(replicated(configOf(layout, { timings: timingsOfNewClusters })))
-    for (const seed of seeds) expect(storm(config, seed), `seed ${seed}`).toBeUndefined()
-  },
-  120_000,
-)
+test.each(["2x1", "2x2"] as const)("[M14] [RS23] a storm in %s with replicas", (layout) => {
+  const config = everywhere(replicated(configOf(layout, { timings: timingsOfNewClusters })))
+  for (const seed of seeds) expect(storm(config, seed), `seed ${seed}`).toBeUndefined()
+})
 
 const delays = isLongRun ? [0, 0.3, 0.6, 1, 200, 402] : [0, 0.6]
 
@@ -34,25 +26,21 @@ test.each([
   ["isolate", 3],
   ["freeze", 2],
   ["isolate", 1],
-] as const)(
-  "[M14] %s node %i between the order and the idle claim",
-  (fault, id) => {
-    for (const [index, delay] of delays.entries()) {
-      const world = longAlone(configOf("2x3", newCluster), index + 1)
-      world.uplink.faults = { replyLost: 0, relayed: 0.5, late: 0.1 }
-      world.heal()
-      expect(world.runUntil(() => world.core(1).view?.underWay.has("rest:main") === true, 10_000)).toBe(true)
-      world.run(delay)
-      world[fault](id)
-      world.run(2_000)
-      if (fault === "freeze") world.thaw(id)
-      world.heal()
-      world.run(1_500)
-      expect(world.finish(), `after ${delay} ms`).toBeUndefined()
-    }
-  },
-  120_000,
-)
+] as const)("[M14] %s node %i between the order and the idle claim", (fault, id) => {
+  for (const [index, delay] of delays.entries()) {
+    const world = longAlone(configOf("2x3", newCluster), index + 1)
+    world.uplink.faults = { replyLost: 0, relayed: 0.5, late: 0.1 }
+    world.heal()
+    expect(world.runUntil(() => world.core(1).view?.underWay.has("rest:main") === true, 10_000)).toBe(true)
+    world.run(delay)
+    world[fault](id)
+    world.run(2_000)
+    if (fault === "freeze") world.thaw(id)
+    world.heal()
+    world.run(1_500)
+    expect(world.finish(), `after ${delay} ms`).toBeUndefined()
+  }
+})
 
 function storm(config: ClusterConfig, seed: number): string | undefined {
   const world = new Watched(config, seed)

@@ -10,7 +10,7 @@ import { isLongRun } from "../../support/long-run.ts"
 import { World } from "../world/world.ts"
 import { promiseTrials } from "./promises.ts"
 
-test("promises hold for drawn configurations and states", { timeout: 1_800_000 }, () => {
+test("promises hold for drawn configurations and states", () => {
   const { compared, wrong } = promiseTrials(1, isLongRun ? 1_000 : 70)
   expect(wrong).toEqual([])
   expect(Object.keys(compared)).toHaveLength(12)

@@ -77,7 +77,7 @@ test("[W25] with drawn routes, the forecast for the loss of a node comes true", 
     outcomes.add(failure.outcome)
   }
   expect([...outcomes].sort()).toEqual(["not-survived", "survived"])
-}, 120_000)
+})
 
 test("[W25] a site that keeps its majority without the witness gets no warning", () => {
   const world = settled("1x4")
@@ -123,4 +123,4 @@ test("[W25] a site whose router is one of its nodes loses the ticket with that n
   expect(lossIn(world, 1, "n3")).toMatchObject({ outcome: "survived", nodes: ["n1"] })
   for (const id of [1, 2]) report(world, id, wan, { ...wan, to: "witness" })
   expect(lossIn(world, 1, "n3")).toMatchObject({ sites: ["south"] })
-}, 60_000)
+})

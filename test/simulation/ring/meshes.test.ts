@@ -129,17 +129,13 @@ const first = {
 }
 
 describe.each([later, first])("[R5] [R6] $when", ({ run, chosen }) => {
-  test.each(chosen)(
-    "$what: the largest ring there is, and no flapping",
-    { timeout: 1_800_000 },
-    ({ count, graphs }) => {
-      const wrong = graphs.flatMap((graph) => {
-        const faults = run(count, graph)
-        return faults.length === 0 ? [] : [`${nameOf(graph)}: ${faults.join("; ")}`]
-      })
-      expect(wrong).toEqual([])
-    },
-  )
+  test.each(chosen)("$what: the largest ring there is, and no flapping", ({ count, graphs }) => {
+    const wrong = graphs.flatMap((graph) => {
+      const faults = run(count, graph)
+      return faults.length === 0 ? [] : [`${nameOf(graph)}: ${faults.join("; ")}`]
+    })
+    expect(wrong).toEqual([])
+  })
 })
 
 test.each([632, 942, 1012])(
