@@ -3,6 +3,7 @@
  * own. The operator's computer `own`, with the witness, is at a third location.
  */
 import { afterAll, afterEach, beforeAll } from "vitest"
+import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { judge, reasonsOf } from "../../../node-agent/verdict/verdict.ts"
 import type { SitePlan } from "../cluster/layout.ts"
 import { waitFor } from "../cluster/waiting.ts"
@@ -84,16 +85,22 @@ export class GrowingCluster {
     )
   }
 
-  /** Resolves when these nodes are healthy, and hear all others. */
+  /**
+   * Resolves when these nodes are healthy with the same configuration, and hear all others. Until a change reaches a site,
+   * that site is healthy with the old version.
+   */
   async healthy(...names: readonly MachineName[]): Promise<void> {
-    for (const name of names) {
-      let last = ""
-      await waitFor({ what: `${name} is healthy`, limit, interval: 300, instead: () => last }, async () => {
-        const answer = await this.machines.status(name)
-        last = answer === undefined ? "no answer" : reasonsOf(judge(answer)).join("; ")
-        return (last === "" && answer?.status.peers.every(({ state }) => state === "alive")) || undefined
-      })
-    }
+    let last = ""
+    const what = `${names.join(", ")} are healthy with one configuration`
+    await waitFor({ what, limit, interval: 300, instead: () => last }, async () => {
+      const answers = await Promise.all(names.map((name) => this.machines.status(name)))
+      const versions = answers.map((answer) => answer?.status.configuration.version)
+      const problems = answers.map(problemsOf)
+      last = names
+        .map((name, at) => `${name} has version ${versions[at]}: ${problems[at]?.join("; ")}`)
+        .join("\n")
+      return (problems.flat().length === 0 && new Set(versions).size === 1) || undefined
+    })
   }
 
   /** The owner and the epoch of a service, once it runs at the site of this node. A restart changes the epoch. */
@@ -120,4 +127,10 @@ export class GrowingCluster {
   file(name: MachineName): Promise<string> {
     return this.machines.must(name, "cat /etc/quorumbeat/cluster.toml")
   }
+}
+
+function problemsOf(answer: StatusAnswer | undefined): readonly string[] {
+  if (answer === undefined) return ["no answer"]
+  const unheard = answer.status.peers.filter(({ state }) => state !== "alive")
+  return [...reasonsOf(judge(answer)), ...unheard.map(({ name, state }) => `${name} is ${state}`)]
 }
