@@ -39,6 +39,8 @@ async function dashboard(scene: SceneName) {
   vi.spyOn(operations, "carryOut").mockResolvedValue({ message: "done", isDone: true })
   const views = { live: view } as unknown as Views
   const server = createDashboard({ sessions, views, operations, assets: "", tls: undefined })
+  // The simulation blocks the event loop, so an idle connection would be closed just as it is used again.
+  server.keepAliveTimeout = 0
   await once(server.listen(0, "127.0.0.1"), "listening")
   onTestFinished(() => void server.close().closeAllConnections())
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
