@@ -25,5 +25,6 @@ export function startQuorum(
     amnesiaUntil: undefined,
     withoutWitness: false,
     pinLost: pinLost === true,
+    relayed: [],
   }
 }

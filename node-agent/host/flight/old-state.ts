@@ -125,6 +125,7 @@ const conversions: readonly Conversion[] = [
   { path: "witness", convert: added({ answersSince: 0, forcedBy: undefined }) },
   { path: "tickets.*", convert: added({ droppedAt: undefined, rest: undefined, nextRest: 0 }) },
   { path: "witness", convert: renamed({ stranger: "unknownWitness", strangerSince: "unknownSince" }) },
+  { path: "", convert: added({ relayed: [] }) },
 ]
 
 /** Modifies `state` in place. `state` comes from a flight record: no keys, functions or cryptography. */
