@@ -39,8 +39,7 @@ export function runDiskSeed({ seed, duration, trace }: RunOptions, kinds = allKi
     while (story.length * faultEvery < duration && stuck === undefined && world.violations.length === 0) {
       world.run(pick([500, 3_000]))
       const kind = pick(kinds)
-      // This fault demands a failover, which the status does not promise while the witness is quarantined.
-      if (kind === "batch-job") acceptWitness(world)
+      if (kind === "batch-job") awaitAllVotes(world, bound)
       const primary = pick(world.active(ledger))
       faults.set(kind, (faults.get(kind) ?? 0) + 1)
       story.push(`${kind} at t=${world.now.toFixed(0)}`)
@@ -93,6 +92,16 @@ function resolveLoss(world: World): void {
     if (node !== undefined) acceptLoss(world, node)
   } else if (books.hasExcusedLoss)
     for (const id of hosts.keys()) if (!contains(dataOn(primary), dataOn(id))) world.reinit(id, ledger)
+}
+
+/**
+ * For a fault that demands a failover. The status promises none while the witness is quarantined, or while a node that has
+ * lost its record has no vote of its own (SPEC V12).
+ */
+function awaitAllVotes(world: World, bound: number): void {
+  acceptWitness(world)
+  const hasRecords = () => [...world.hosts.values()].every(({ node }) => node?.view?.recordLost.length === 0)
+  if (!hasRecords() && world.runUntil(hasRecords, bound)) world.run(3_000)
 }
 
 /** A site that has lost its state trusts no witness, and its status asks for this (SPEC W6.9). */

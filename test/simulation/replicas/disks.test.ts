@@ -49,3 +49,10 @@ test("[RS11] a confirmation counts although its disk is wiped while it is on its
 test("[W6] a site that has lost its state takes over once the operator has accepted the witness", () => {
   expect(runDiskSeed({ seed: 4920050, duration: 60_000 })).toMatchObject({ violations: [], stuck: undefined })
 })
+
+test("[V12] no failover is demanded while the replica's node has no vote after a loss of state", () => {
+  expect(runDiskSeed({ seed: 1798626700, duration: 60_000 })).toMatchObject({
+    violations: [],
+    stuck: undefined,
+  })
+})
