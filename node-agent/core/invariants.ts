@@ -7,11 +7,14 @@ import { broken } from "../../protocol/assert.ts"
 import { after, sameRing } from "../../protocol/units.ts"
 import type { NodeState } from "./state.ts"
 
-/** Counters that never decrease, because a lower value could reuse a promise or an identifier. */
+/**
+ * Counters that never decrease, because a lower value could reuse a promise or an identifier. A counter that
+ * wraps on purpose, such as `nextRequest`, does not belong here.
+ */
 export type Numbers = readonly number[]
 
 export function numbersOf(node: NodeState): Numbers {
-  const { durable, sequence, witness, ordered, nextEvent, nextOperation, nextRequest } = node
+  const { durable, sequence, witness, ordered, nextEvent, nextOperation } = node
   const { ringSequence, voiceEpoch } = durable.state
   return [
     durable.ordered,
@@ -23,7 +26,6 @@ export function numbersOf(node: NodeState): Numbers {
     ordered.voiceEpoch,
     nextEvent,
     nextOperation,
-    nextRequest,
   ]
 }
 
