@@ -18,6 +18,7 @@ import { createHost, type Host, localTime, nextToWake, timerFor, wakeTime } from
 import { Network } from "./network.ts"
 import { type SimulatorOptions, simulatorDefaults } from "./options.ts"
 import { startProcess } from "./process.ts"
+import { Processors } from "./processors.ts"
 import { WorldReplicas } from "./replicas/replicas.ts"
 import { WorldServices } from "./services.ts"
 import { Uplink } from "./uplink.ts"
@@ -53,6 +54,7 @@ export class Simulator {
    */
   wakesMax = 200
   readonly network: Network
+  readonly processors: Processors
   readonly uplink: Uplink
   protected readonly options: Required<SimulatorOptions>
   protected readonly random: Random
@@ -83,11 +85,13 @@ export class Simulator {
     const isCut = (from: Host, to: Host) => this.network.isConnectionCut(from, to)
     this.replicas = new WorldReplicas(around, { hosts: this.hosts, isCut })
     this.services = new WorldServices(around, this.replicas, () => this.#varied(this.options.serviceDelay))
+    this.processors = new Processors(this.options.cpu, (delay, run) => this.after(delay, run))
     this.network = new Network(this.options, this.random, {
       now: () => this.now,
       after: (delay, run) => this.after(delay, run),
       host: (id) => this.hosts.get(nodeId(id)),
-      arrive: (to, link, bytes) => this.event(to.id, { kind: "datagram-received", link, bytes }),
+      arrive: (to, link, bytes) =>
+        this.processors.run(to, () => this.event(to.id, { kind: "datagram-received", link, bytes })),
     })
     this.uplink = new Uplink({
       cuts: this.network.cuts,
@@ -206,7 +210,7 @@ export class Simulator {
     host.lastWake = this.now
     if (host.wakes > this.wakesMax)
       throw new Error(`node ${host.id} asks to be woken again and again at ${this.now}`)
-    this.event(host.id, { kind: "deadline-reached" })
+    this.processors.wake(host, () => this.event(host.id, { kind: "deadline-reached" }))
   }
 
   protected carryOut(host: Host, effects: readonly NodeEffect[]): void {
@@ -236,7 +240,7 @@ export class Simulator {
   protected effect(host: Host, effect: NodeEffect): void {
     switch (effect.kind) {
       case "send":
-        this.network.send(host, effect)
+        this.network.send(host, effect, this.processors.send())
         break
       case "persist":
         persist(host, effect, this.around, this.options.diskDelay)
