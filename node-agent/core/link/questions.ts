@@ -10,7 +10,7 @@ import type { CommandResult } from "../step/effects.ts"
 import { refused } from "../step/effects.ts"
 import type { AskCommand, NodeEvent } from "../step/events.ts"
 import { send } from "./send.ts"
-import { versionWith } from "./session.ts"
+import { peerIncarnation, versionWith } from "./session.ts"
 import type { IncomingQuestion, LinksState, LinksStep, OutgoingQuestion } from "./state.ts"
 
 /** Timeout for the next part. The other node may have to run a command to produce it. */
@@ -29,18 +29,18 @@ export function startQuestion(step: LinksStep, request: number, { node: to, text
   }
   const { links } = node
   // Unlike a counter, the time does not restart with the agent, whose last question a peer may still have.
-  const time = Math.floor(now) % numbers
-  const id = isLater(time, links.lastQuestion) ? time : (links.lastQuestion + 1) % numbers
-  links.lastQuestion = id
+  // Peers up to 0.4.0 have no other way to tell the questions of two runs apart.
+  links.lastQuestion = Math.max(Math.floor(now), links.lastQuestion + 1)
+  const id = links.lastQuestion % questionIds
   const asked = { request, to, id, text, parts: [], sendAgainAt: now, deadline: after(now, timeout) }
   links.asked = [...links.asked, asked]
 }
 
 /** Question ids have 32 bits and wrap around after 49 days. */
-const numbers = 2 ** 32
+export const questionIds = 2 ** 32
 
 function isLater(id: number, known: number): boolean {
-  return id !== known && (id - known + numbers) % numbers < numbers / 2
+  return id !== known && (id - known + questionIds) % questionIds < questionIds / 2
 }
 
 function refusalOf(node: LinksState, to: NodeId, text: string): CommandResult | undefined {
@@ -73,13 +73,22 @@ function finish(step: LinksStep, asked: OutgoingQuestion, result: CommandResult)
 }
 
 export function onQuestion(step: LinksStep, from: NodeId, { id, part, text }: QuestionFrame): void {
-  const { links } = step.node
-  const known = links.answered.find((each) => each.from === from)
+  const { links, sessions } = step.node
+  const last = links.answered.find((each) => each.from === from)
+  // The host names a question by its id alone, so it must finish with one before it gets that id again.
+  if (last?.id === id && last.parts === undefined) return
+  const known = last !== undefined && isOfCurrentRun(step.node, last) ? last : undefined
   if (known?.id === id) return answerPart(step, known, part)
   // A late copy of an earlier question has no text, or is older.
   if (part > 0 || text === "" || (known !== undefined && !isLater(id, known.id))) return
-  keep(step, { from, id, parts: undefined, until: after(step.now, timeout) })
+  const incarnation = peerIncarnation(sessions, from)
+  keep(step, { from, incarnation, id, parts: undefined, until: after(step.now, timeout) })
   step.effects.push({ kind: "answer-question", from, id, text })
+}
+
+/** The ids of an earlier run say nothing about those of this one, because a reboot resets the clock. */
+function isOfCurrentRun({ sessions }: LinksState, { from, incarnation }: IncomingQuestion): boolean {
+  return incarnation === undefined || incarnation === peerIncarnation(sessions, from)
 }
 
 export function onQuestionAnswered(
@@ -90,7 +99,7 @@ export function onQuestionAnswered(
   if (question === undefined) return
   const answered = { ...question, parts: partsOf(text) }
   keep(step, answered)
-  answerPart(step, answered, 0)
+  if (isOfCurrentRun(step.node, answered)) answerPart(step, answered, 0)
 }
 
 /** An empty answer is one empty part. The responder must stay within the size limit. */

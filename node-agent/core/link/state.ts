@@ -128,7 +128,7 @@ export interface PeerLinks {
    */
   newSince: Instant | undefined
   heard: Instant | undefined
-  /** Number of pings sent to this peer. */
+  /** The id of the latest ping to this peer. */
   pings: number
   /** Until this instant, frames to the peer also use the spare links. Unset before their first use. */
   sparesUntil?: Instant
@@ -165,6 +165,8 @@ export interface OutgoingQuestion {
 /** A question from another node. */
 export interface IncomingQuestion {
   readonly from: NodeId
+  /** The run of the node that asked. Missing in flight records of older versions. */
+  readonly incarnation?: Incarnation | undefined
   readonly id: number
   /** The parts of the answer; undefined until the host has it. */
   readonly parts: readonly string[] | undefined
@@ -203,6 +205,7 @@ export interface Links {
   waiting: readonly Ping[]
   /** Questions of this node, at most one for each other node. */
   asked: readonly OutgoingQuestion[]
+  /** The time of the latest question in whole ms, or one more than the question before it. */
   lastQuestion: number
   /** Questions of other nodes, the latest of each. */
   answered: readonly IncomingQuestion[]

@@ -50,6 +50,58 @@ describe("[LN13] a question", () => {
       expect(ask(world, 1, 2, text).answer().result).toEqual({ kind: "done", message: text })
   })
 
+  const day = 86_400_000
+  const restart = (world: World, uptime?: number): void => {
+    world.kill(1)
+    if (uptime !== undefined) world.host(1).offset = uptime - world.now
+    world.start(1)
+    world.run(4_000)
+  }
+
+  test.each([1, 30, 55, 80])("is answered at once after a restart, at an uptime of %i days", (days) => {
+    const world = formed()
+    restart(world, days * day)
+    for (const text of ["first", "second"]) {
+      const { result, took } = ask(world, 1, 2, text).answer()
+      expect(result).toEqual({ kind: "done", message: text })
+      expect(took).toBeLessThan(1_000)
+      // A peer of 0.4.0 depends on this.
+      const id = world.core(2).links.answered[0]?.id ?? 0
+      expect((world.core(1).steppedAt % 2 ** 32) - id).toBeLessThan(1_000)
+      restart(world)
+    }
+  })
+
+  test("is answered at once after a reboot, which sets the clock back", () => {
+    const world = formed()
+    restart(world, day)
+    ask(world, 1, 2, "first").answer()
+    restart(world, 5_000)
+    const { result, took } = ask(world, 1, 2, "second").answer()
+    expect(result).toEqual({ kind: "done", message: "second" })
+    expect(took).toBeLessThan(1_000)
+  })
+
+  test.each([0, 6_000])(
+    "gets its own answer if an earlier run used its id and the host took %i ms",
+    (delay) => {
+      const world = formed()
+      const carryOut = world.services.carryOut.bind(world.services)
+      world.services.carryOut = (host, effect) =>
+        effect.kind === "answer-question"
+          ? world.after(delay, () => carryOut(host, effect))
+          : carryOut(host, effect)
+      const askWithSameId = (text: string) => {
+        world.core(1).links.lastQuestion = 2 ** 31
+        return ask(world, 1, 2, text)
+      }
+      askWithSameId("first")
+      world.run(100)
+      restart(world)
+      expect(askWithSameId("second").answer().result).toEqual({ kind: "done", message: "second" })
+    },
+  )
+
   test("to a node that dies is given up after 15 s", () => {
     const world = formed()
     const asked = ask(world, 1, 2)
