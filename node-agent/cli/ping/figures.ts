@@ -7,6 +7,7 @@
  */
 import type { LinkThresholds } from "../../../protocol/configuration/cluster.ts"
 import { lossMax } from "../../../protocol/frames/frame.ts"
+import { pingClockPeriod } from "../../core/link/pings.ts"
 import type { Echo } from "../../core/step/effects.ts"
 
 /** One ping over one link. */
@@ -40,8 +41,9 @@ export function figuresOf(samples: readonly Sample[], thresholds: LinkThresholds
   const arrived = samples.filter(({ id }) => hasArrived(id, answered))
   const trips = answered.map(({ echo }) => echo.received - echo.sent).toSorted((a, b) => a - b)
   const roundTrip = { median: trips[trips.length >> 1] ?? 0, worst: trips.at(-1) ?? 0 }
-  const there = answered.map(({ echo }) => ({ at: echo.sent, value: echo.answered - echo.sent }))
-  const back = answered.map(({ echo }) => ({ at: echo.sent, value: echo.received - echo.answered }))
+  const echoes = unwrapped(answered.map(({ echo }) => echo))
+  const there = echoes.map((echo) => ({ at: echo.sent, value: echo.answered - echo.sent }))
+  const back = echoes.map((echo) => ({ at: echo.sent, value: echo.received - echo.answered }))
   const judged = (lost: number, of: number, jitter: number | undefined): DirectionFigures => {
     const loss = lost / of
     return { loss, jitter, verdict: linkRating(loss, jitter, roundTrip.median, thresholds) }
@@ -51,6 +53,15 @@ export function figuresOf(samples: readonly Sample[], thresholds: LinkThresholds
     back: judged(arrived.length - answered.length, arrived.length, deviation(back)),
     roundTrip,
   }
+}
+
+/** The other node's time may wrap during the series. It is continued from the first answer. */
+function unwrapped(echoes: readonly Echo[]): readonly Echo[] {
+  const first = echoes[0]?.answered ?? 0
+  return echoes.map((echo) => {
+    const wraps = Math.round((first - echo.answered) / pingClockPeriod)
+    return { ...echo, answered: echo.answered + wraps * pingClockPeriod }
+  })
 }
 
 /** A ping without any later answer is treated as lost in the outbound direction. */

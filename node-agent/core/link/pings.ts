@@ -7,7 +7,7 @@
  */
 
 import { assert } from "../../../protocol/assert.ts"
-import { u48Max } from "../../../protocol/bytes.ts"
+import { u32Max, u48Max } from "../../../protocol/bytes.ts"
 import { datagramBytesMax, type PingFrame, pingBytesMin } from "../../../protocol/frames/frame.ts"
 import {
   after,
@@ -41,6 +41,9 @@ const waitingMax = 16
 /** An answer reports on earlier pings in a 32-bit mask. */
 const rememberedMax = 32
 
+/** The time in an answer counts microseconds in 48 bits, so it wraps after this many ms, or 8.9 years. */
+export const pingClockPeriod = u48Max / 1_000
+
 export function startPing(step: LinksStep, request: number, { node: to, size }: PingCommand): void {
   const { node, now } = step
   const refusal = refusalOf(node, to, size)
@@ -49,7 +52,8 @@ export function startPing(step: LinksStep, request: number, { node: to, size }: 
     step.effects.push({ kind: "answer-operator", request, result: refusal ?? unknownNode(to) })
     return
   }
-  peer.pings += 1
+  // The id has 32 bits, and 0 marks a size probe.
+  peer.pings = (peer.pings % u32Max) + 1
   const id = peer.pings
   const echoes = peer.links.map(() => undefined)
   node.links.waiting = [

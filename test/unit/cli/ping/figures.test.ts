@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest"
 import { figuresOf, type Sample } from "../../../../node-agent/cli/ping/figures.ts"
+import { pingClockPeriod } from "../../../../node-agent/core/link/pings.ts"
 import { linkThresholds } from "../../../../protocol/configuration/profiles.ts"
 
 /** Pings 100 ms apart over a link that takes 1 ms each way. The other clock is 1 hour ahead and runs 0.1 % fast. */
@@ -30,6 +31,16 @@ interface Faults {
 }
 
 describe("figures of a link", () => {
+  it("are the same if the other node's time wraps during the series", () => {
+    const wrapping = samples(50).map(({ id, echo }) => ({
+      id,
+      echo: echo && { ...echo, answered: (echo.answered - 3_602_000 + pingClockPeriod) % pingClockPeriod },
+    }))
+    const { there, back } = figuresOf(wrapping, linkThresholds)
+    expect(there.jitter).toBeCloseTo(0, 3)
+    expect(back.jitter).toBeCloseTo(0, 3)
+  })
+
   it("are zero jitter and no loss on a steady link, whatever the other clock shows and however it drifts", () => {
     const { there, back, roundTrip } = figuresOf(samples(50), linkThresholds)
     expect(there).toMatchObject({ loss: 0, verdict: "good" })
