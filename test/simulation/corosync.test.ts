@@ -2,8 +2,10 @@
  * The vote of the witness for Corosync clusters: random faults in virtual time, what a failure costs, and each rule removed
  * from the source. `SEEDS=500 FIRST=1000` runs more or different seeds.
  */
+
 import { describe, expect, test } from "vitest"
 import { importPatched } from "../support/patched.ts"
+import { agesOf } from "./age/ages.ts"
 import type * as chaosModule from "./corosync/chaos.ts"
 import { runCorosyncChaos, runFrozenHolder, runRestoredWitness } from "./corosync/chaos.ts"
 import { corosyncMutations } from "./corosync/mutations.ts"
@@ -23,7 +25,7 @@ describe("[QD1] one partition at most has the vote, and a live one gets it", () 
   ] as const
   test.each(clusters)("$nodes nodes, $algorithm", (cluster) => {
     for (let seed = first; seed < first + count; seed++) {
-      const { violations, stuck } = runCorosyncChaos({ ...cluster, seed })
+      const { violations, stuck } = runCorosyncChaos({ ...cluster, seed, ages: agesOf(seed) })
       expect({ seed, violations, stuck }).toEqual({ seed, violations: [], stuck: undefined })
     }
   })

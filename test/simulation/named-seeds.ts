@@ -21,6 +21,7 @@ export interface NamedSeed {
   /** How far time daemons change the rate of clocks. */
   readonly adjustment?: number
   readonly ledger?: Ledger
+  readonly isAged?: boolean
   readonly isFast?: boolean
   readonly hasChecks?: boolean
   readonly hasSlowCopies?: boolean
@@ -288,11 +289,12 @@ export function replayNamed({
   ledger = "plain",
   table = ledger === "plain" ? harshFaults : undefined,
   adjustment = 0,
+  isAged = false,
   isFast = false,
   hasChecks = false,
   hasSlowCopies = false,
 }: NamedSeed): RunResult {
-  const features = { isFast, hasChecks, hasSlowCopies }
+  const features = { isAged, isFast, hasChecks, hasSlowCopies }
   return runSeed({
     seed,
     duration: 60_000 * minutes,

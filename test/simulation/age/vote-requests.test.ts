@@ -8,7 +8,7 @@ test("[M2] the holder of a ticket keeps its service when the numbers of its requ
   world.start()
   expect(world.runUntil(() => world.active("ledger").length === 1, 30_000)).toBe(true)
   const [owner = 0] = world.active("ledger")
-  world.core(owner).nextRequest = requestsOfStart - 5
+  Object.assign(world.core(owner), { nextRequest: requestsOfStart - 5 })
   expect(world.runUntil(() => world.active("ledger")[0] !== owner, 20_000)).toBe(false)
   expect(world.core(owner).nextRequest).toBeLessThan(1_000)
   expect(world.violations).toEqual([])

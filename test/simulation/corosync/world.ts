@@ -22,6 +22,7 @@ import { millis, nodeId, siteId } from "../../../protocol/units.ts"
 import { encodeReply, encodeSummary, parseReply, parseSummary } from "../../../protocol/witness/summaries.ts"
 import { type Bindings, identify } from "../../../worker/arbiter/machines.ts"
 import { configOf } from "../../support/layouts.ts"
+import { type Ages, ageDevices } from "../age/ages.ts"
 import { WorldWitness } from "../world/witness.ts"
 
 export interface ClusterOptions {
@@ -36,6 +37,8 @@ export interface ClusterOptions {
   readonly timeouts?: readonly number[]
   /** The faults include machines that are replaced, and switched on again. */
   readonly reusesIds?: boolean
+  /** Without them, the machines and the witness are new. */
+  readonly ages?: Ages
 }
 
 /** Corosync notices a failure after its token timeout. Two parts of a ring notice it up to `skew` apart. */
@@ -96,6 +99,7 @@ export class CorosyncWorld {
   readonly log: string[] = []
   readonly #options: ClusterOptions
   readonly #config
+  readonly #age
   readonly #random: Random
   readonly #agenda = new Agenda()
 
@@ -112,17 +116,18 @@ export class CorosyncWorld {
     this.witness.window = registeredSettings.arbitration_window_ms
     this.witness.quiet = millis(registeredSettings.dead_man_ms / 3)
     const { rho } = this.#config.timings
+    this.#age = ageDevices(options.ages, this.witness)
     this.machines = this.#config.nodes.map(({ id }) => ({
       id,
       generation: 0,
-      offset: 1_000_000 * this.chance(),
+      offset: (options.ages?.uptime() ?? 0) + (options.ages ? 1_000 : 1_000_000) * this.chance(),
       rate: 1 + rho * (options.clocks ?? 1) * (2 * this.chance() - 1),
       suspendedAt: undefined,
       cell: 0,
       isOn: false,
       pausedAt: undefined,
       reachesWitness: true,
-      ring: { node: id, sequence: 0n },
+      ring: { node: id, sequence: BigInt(this.#age.ringSequence) },
       members: [id],
       heuristics: "undefined",
       vote: "waiting",
@@ -131,7 +136,7 @@ export class CorosyncWorld {
       isFrozen: false,
       heardUntil: 0,
       isConnected: false,
-      life: 0,
+      life: options.ages?.installed() ?? 0,
       held: [],
     }))
     for (const machine of this.machines) this.powerOn(machine)
@@ -216,7 +221,7 @@ export class CorosyncWorld {
       rho: timings.rho,
       unheard: millis(this.#unheard(machine)),
     }
-    machine.service = startVote(options, localTime(machine, this.now))
+    machine.service = { ...startVote(options, localTime(machine, this.now)), counter: this.#age.posts }
     this.event(machine, { kind: "deadline-reached" })
     this.#connect(machine)
   }

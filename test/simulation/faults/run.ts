@@ -6,6 +6,7 @@
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, type NodeId, type ServiceName, stretched } from "../../../protocol/units.ts"
+import { drawAges } from "../age/ages.ts"
 import { upsetStops, withDependent } from "../stops/faults.ts"
 import { World } from "../world/world.ts"
 import { Changes } from "./changes.ts"
@@ -16,6 +17,7 @@ import { documentOf, readDocument, type Tables } from "./documents.ts"
 import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
 import { deceivedIn, liarIn, liesWithHonestVotes } from "./liar.ts"
+import { askAround } from "./questions.ts"
 import { decideAfterEdit, decideIfAsked, moveSharedTicket, takesWrites } from "./replicas.ts"
 import { dataFaults, type FaultKind, type FaultTable, quotaFaults, replicaFaults } from "./tables.ts"
 import { describeTopology, drawTopology, type Ledger, withMetro } from "./topology.ts"
@@ -45,6 +47,8 @@ export interface RunOptions {
   readonly hasLiar?: boolean
   /** Whether a database also has batch jobs, slow replicas and rejoins that fail; false by default. */
   readonly hasSlowCopies?: boolean
+  /** Whether the machines draw their ages, and nodes ask each other questions; false by default. */
+  readonly isAged?: boolean
   /** Which settings are edited by hand; all by default. */
   readonly edits?: readonly EditName[]
 }
@@ -97,6 +101,7 @@ export function runSeed(options: RunOptions): RunResult {
   const ofChecks = createRandom(Math.imul(seed, 0x2545f491) ^ 0x3c6ef372)
   const ofCopies = createRandom(Math.imul(seed, 0x27d4eb2f) ^ 0x510e527f)
   const ofStops = createRandom(Math.imul(seed, 0x165667b1) ^ 0x1f83d9ab)
+  const ofQuestions = createRandom(Math.imul(seed, 0x7feb352d) ^ 0x5be0cd19)
   const plain = drawTopology(random, further, ledger, options.isFast)
   const drawn = seed % 10 === 9 ? withMetro(plain) : plain
   const checked = hasChecks ? withChecks(ofChecks, drawn.tables) : drawn
@@ -115,6 +120,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (ledger === "replicas") world.run(pick(random, [0, 12_000, 12_000]))
     while (world.now < duration && world.violations.length === 0) {
       world.run(Math.min(duration, 20 + 2 * pace * draw(random)))
+      if (options.isAged) askAround(world, ofQuestions)
       faults.next()
       if (liar) liar.lies = world.now % 15_000 < 5000 ? liesWithHonestVotes : []
       if (options.hasSlowCopies && ledger === "replicas" && draw(ofCopies) < 0.3) upsetCopies(world, ofCopies)
@@ -193,6 +199,7 @@ function drawWorld(
       return tables === undefined || seed % 2 === 0 ? undefined : documentOf(tables)
     },
     trace,
+    ageing: options.isAged ? drawAges(seed) : undefined,
   })
   world.replicas.sharesNetwork = true
   world.witness.window = pick(random, [0, 50])

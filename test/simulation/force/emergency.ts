@@ -8,6 +8,7 @@ import { contains, type Data } from "../../../node-agent/simulation/replicas/wri
 import { type NodeId, nodeId } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { configOf } from "../../support/layouts.ts"
+import { drawAges } from "../age/ages.ts"
 import { acceptLoss, ledger, started } from "../replicas/setup.ts"
 import { World } from "../world/world.ts"
 
@@ -40,6 +41,8 @@ export interface Emergency {
   readonly reboot?: "only" | "and-repeat" | undefined
   /** Otherwise an agent reads the wall clock only at its start. */
   readonly hasWallClocks?: boolean
+  /** The machines draw their ages. */
+  readonly isAged?: boolean
   readonly seed?: number
 }
 
@@ -97,7 +100,8 @@ export class EmergencyRun {
     const { shape, database, seed = 1 } = emergency
     // A calm lease would outlast the late path by itself.
     const config = configOf(shapes[shape].layout, emergency.isPathLast ? {} : { timings: calmRing })
-    const options = { seed, ...(emergency.hasWallClocks && { healthEvery: 1_000 }) }
+    const ageing = emergency.isAged ? drawAges(seed) : undefined
+    const options = { seed, ageing, ...(emergency.hasWallClocks && { healthEvery: 1_000 }) }
     const world = database ? started(config, { ...options, sharesNetwork: true }) : new World(config, options)
     if (!database) world.start()
     this.world = world

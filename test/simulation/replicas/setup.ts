@@ -2,7 +2,7 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
-import { World } from "../world/world.ts"
+import { World, type WorldOptions } from "../world/world.ts"
 import { replicated } from "./chaos.ts"
 
 export const ledger = serviceName("ledger")
@@ -15,11 +15,11 @@ export const threeSites = { ...singles, layout: "3x1" } as const
 /** Starts all nodes, with replicas for the service. `sharesNetwork`: a cut also stops replication. */
 export function started(
   config: ClusterConfig,
-  { seed = 1, sharesNetwork = false, healthEvery = 0 } = {},
+  { sharesNetwork = false, ...options }: WorldOptions & { readonly sharesNetwork?: boolean } = {},
 ): World {
   // The schedules need a node of another site to leave before its site is silent and the votes expire.
   const services = config.services.map((each) => ({ ...each, patience: millis(1_000) }))
-  const world = new World(replicated({ ...config, services }), { seed, healthEvery })
+  const world = new World(replicated({ ...config, services }), options)
   world.replicas.sharesNetwork = sharesNetwork
   world.start()
   return world

@@ -9,21 +9,14 @@ import type { CommandResult, NodeEffect } from "../../../node-agent/core/step/ef
 import type { NodeEvent, OperatorCommand } from "../../../node-agent/core/step/events.ts"
 import { updateOrders } from "../../../node-agent/core/step/orders/state.ts"
 import { newestSet } from "../../../node-agent/core/ticket/in-sync-sites.ts"
-import type { Host } from "../../../node-agent/simulation/machine.ts"
+import { type Host, wallClock } from "../../../node-agent/simulation/machine.ts"
 import type { SimulatorOptions } from "../../../node-agent/simulation/options.ts"
-import { startProcess, wallStart } from "../../../node-agent/simulation/process.ts"
+import { startProcess } from "../../../node-agent/simulation/process.ts"
 import { cutTo, type Data, lengthOf } from "../../../node-agent/simulation/replicas/writes.ts"
 import { isActive } from "../../../node-agent/simulation/services.ts"
 import { type Cause, Simulator } from "../../../node-agent/simulation/simulator.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import {
-  millis,
-  type NodeId,
-  nodeId,
-  type ServiceName,
-  serviceName,
-  wallTime,
-} from "../../../protocol/units.ts"
+import { millis, type NodeId, nodeId, type ServiceName, serviceName } from "../../../protocol/units.ts"
 import type { ArbiterState } from "../../../worker/arbiter/state.ts"
 import { WorldCopies } from "./copies.ts"
 import { LeaseDisks } from "./lease-disks.ts"
@@ -43,6 +36,16 @@ export interface WorldOptions extends SimulatorOptions {
   readonly healthEvery?: number
   /** Called with a line for each step. */
   readonly trace?: ((line: string) => void) | undefined
+  /** Without it, the machines have just booted and all counters are at their beginning. */
+  readonly ageing?: Ageing | undefined
+}
+
+/** Makes a world old (`../age/ages.ts`). */
+export interface Ageing {
+  /** Before anything runs. */
+  begin(world: World): void
+  installed(host: Host): void
+  started(node: NodeState): void
 }
 
 export interface Answer {
@@ -70,8 +73,10 @@ export class World extends Simulator {
   readonly #trace: WorldOptions["trace"]
   readonly #healthEvery: number
   #nextRequest = 1
+  /** Not private, because the simulator's constructor calls `install` before private fields exist. */
+  protected readonly ageing: Ageing | undefined
 
-  constructor(config: ClusterConfig, { trace, healthEvery = 0, ...options }: WorldOptions = {}) {
+  constructor(config: ClusterConfig, { trace, healthEvery = 0, ageing, ...options }: WorldOptions = {}) {
     super(
       config,
       options,
@@ -101,6 +106,9 @@ export class World extends Simulator {
       WorldWitness,
     )
     const { around, hosts, witness } = this
+    this.ageing = ageing
+    for (const host of hosts.values()) ageing?.installed(host)
+    ageing?.begin(this)
     this.#trace = trace
     this.#healthEvery = healthEvery
     this.#oracle = new Oracle(hosts, () => witness.state)
@@ -272,6 +280,7 @@ export class World extends Simulator {
 
   command(id: number, command: OperatorCommand): number {
     const request = this.#nextRequest++
+    if (command.kind === "ask") this.#oracle.questions.asked(request, command.text)
     if (command.kind === "witness-accept") this.witness.accept()
     if (command.kind === "service-accept-loss") this.#acceptLoss(this.core(id), command)
     this.event(nodeId(id), { kind: "operator-commanded", request, command })
@@ -340,6 +349,7 @@ export class World extends Simulator {
     const others = [...this.hosts.values()]
     super.install(config, id)
     const host = this.host(id)
+    this.ageing?.installed(host)
     // The remaining rights of a guest that was frozen belong to the views of its site, whichever nodes
     // join them.
     const siblings = others.filter(({ site }) => site === host.site)
@@ -349,6 +359,7 @@ export class World extends Simulator {
   protected override startAgent(host: Host, instead?: ClusterConfig): boolean {
     this.ringKeys.prepare(host)
     const isStarted = super.startAgent(host, instead)
+    if (isStarted && host.node !== undefined) this.ageing?.started(host.node)
     if (isStarted && this.#healthEvery > 0) this.#sampleHealth(host)
     return isStarted
   }
@@ -400,6 +411,7 @@ export class World extends Simulator {
     else if (effect.kind === "answer-operator") {
       this.answers.push(effect)
       this.#oracle.acknowledged.answered(host, effect, this.now)
+      this.#oracle.questions.answered(host, effect, this.now)
     } else super.effect(host, effect)
   }
 }
@@ -413,7 +425,7 @@ function healthSample(host: Host, now: number): NodeEvent {
     clockDeviationMicros: Math.round(1000 * host.wallOffset),
     clockSource: "ntp",
     lateness: millis(0),
-    wall: wallTime(wallStart + now + host.wallOffset),
+    wall: wallClock(host, now),
     ...(host.clockRates === undefined ? {} : { clocks: host.clockRates }),
   }
 }

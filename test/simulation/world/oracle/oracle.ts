@@ -17,6 +17,7 @@
  *   (LC6).
  * - Rights and lease files last no longer than their proof (`grants.ts`, `lease-files.ts`).
  * - A change that operators must be notified of comes with an event (A1).
+ * - Each answer belongs to its question (`questions.ts`).
  *
  * A guest that was paused without knowing it may act on its remaining rights for a stated time (SPEC,
  * out of scope). Such a machine is not checked until that time has passed.
@@ -36,10 +37,17 @@ import { earlyWithoutMajority, forgottenOwner, mayBeAssignedEarly } from "./earl
 import { Grants } from "./grants.ts"
 import { LeaseFiles } from "./lease-files.ts"
 import { describe, isSilent, type Notices, noticesOf } from "./notices.ts"
+import { Questions } from "./questions.ts"
 import { holderOf, isOneHolder, type Right, rightsOf } from "./rights-in-use.ts"
 
 /** The first violation matters; later ones mostly repeat it. */
 const violationsMax = 10
+
+/**
+ * Beyond this number of replicated states, the older half is forgotten. Each renewal of a vote makes one, and
+ * the members of a view reach it within a rotation of the token.
+ */
+const statesMax = 20_000
 
 interface Seen {
   readonly id: NodeId
@@ -83,7 +91,7 @@ export class Oracle {
   isTolerated: (rule: string, what: string) => boolean = () => false
   readonly #seen = new Map<Host, Seen>()
   /** By `ring|number`: the state, and the node that had it first. */
-  readonly #states = new Map<string, { readonly text: string; readonly node: number }>()
+  #states = new Map<string, { readonly text: string; readonly node: number }>()
   readonly #rings = new Map<string, { readonly members: string; readonly mark: ConfigurationMark }>()
   /** By `ring|node`: the true time of the node's latest handling of the ring's token. */
   readonly #handled = new Map<string, number>()
@@ -91,6 +99,7 @@ export class Oracle {
   readonly acknowledged: AcknowledgedCommands
   readonly grants: Grants
   readonly leaseFiles: LeaseFiles
+  readonly questions: Questions
   readonly #hosts: ReadonlyMap<number, Host>
 
   constructor(hosts: ReadonlyMap<number, Host>, witness: () => ArbiterState) {
@@ -98,6 +107,7 @@ export class Oracle {
     this.acknowledged = new AcknowledgedCommands(hosts, witness, (now, what) => violated(now, "I5", what))
     this.#hosts = hosts
     this.grants = new Grants(hosts, violated)
+    this.questions = new Questions(violated)
     this.leaseFiles = new LeaseFiles(hosts, this.#handled, violated)
   }
 
@@ -272,6 +282,7 @@ export class Oracle {
     const delivered = ring === undefined ? `left ${config.checksum}` : `${ringKey(ring.id)} ${ring.delivered}`
     const key = `${ringKey(view.ring)}|${ordered.number.ring}.${ordered.number.seq}|${delivered}`
     const text = agreedText(ordered)
+    if (this.#states.size > statesMax) this.#states = new Map([...this.#states].slice(statesMax / 2))
     const known = this.#states.get(key)
     if (known === undefined) this.#states.set(key, { text, node: host.id })
     else if (known.text !== text)
