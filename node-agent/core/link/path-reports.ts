@@ -15,7 +15,7 @@ export function onPathsChecked(step: LinksStep, report: PathReport): void {
   sendPaths(step)
 }
 
-/** Sends the report if it is new, if a peer has started, or if its repetition is due. */
+/** Sends the report to all peers if it is new or its repetition is due, and otherwise to those that started. */
 export function sendPaths(step: LinksStep): void {
   const { node, now } = step
   if (node.ownPaths === undefined) return
@@ -23,14 +23,17 @@ export function sendPaths(step: LinksStep): void {
   const peers = [...node.peers].flatMap(([id, { sameSite }]) =>
     sameSite && (versionWith(node.sessions, id) ?? 0) >= reportsPaths ? [id] : [],
   )
-  const to = peers.map((id) => `${id}.${peerIncarnation(node.sessions, id)}`).join()
-  if (sent?.to === to && elapsed(sent.at, now) < repeatInterval) return
-  node.ownPaths = { report, sent: { to, at: now } }
+  const runOf = (id: NodeId): string => `${id}.${peerIncarnation(node.sessions, id)}`
+  const recent = sent !== undefined && elapsed(sent.at, now) < repeatInterval ? sent : undefined
+  const to = peers.map(runOf).join()
+  if (recent?.to === to) return
+  const informed = recent?.to.split(",") ?? []
+  node.ownPaths = { report, sent: { to, at: recent?.at ?? now } }
   const paths = report.paths.filter((path) => path.to !== "name-servers")
   const addresses = [...report.addresses]
   const message = { kind: "paths", paths, addresses } as const
   while (!fits(message)) (addresses.length > 0 ? addresses : paths).pop()
-  for (const id of peers) sendSiteMessage(step, id, message)
+  for (const id of peers) if (!informed.includes(runOf(id))) sendSiteMessage(step, id, message)
 }
 
 export function onPathsReported(node: LinksState, from: NodeId, { paths, addresses }: PathReport): void {

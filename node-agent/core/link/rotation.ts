@@ -26,6 +26,10 @@ import type { LinksState, LinksStep, Rotation } from "./state.ts"
 
 /** Interval at which rotation messages to a node are repeated, because they can get lost. */
 const reportInterval = millis(1_000)
+/** Up to this many nodes pass on news at once. With N nodes, that can cause N^3 datagrams. */
+const fewNodes = 5
+/** In a larger cluster the nodes take turns with their reports, and each turn lasts this many ms. */
+const turn = 100
 /** Time before a node asks again for a copy of the new key. */
 const requestPause = millis(1_000)
 /** Pause between two steps, so that datagrams in flight arrive and every peer learns of the first step. */
@@ -142,9 +146,20 @@ export function tickRotation(step: LinksStep): void {
   if (!isChanging && pausedUntil <= now && isNextStepSafe(node, keys, now))
     change(step, { kind: keys.kind === "accepting" ? "send" : "drop" })
   if (nextTelling > now) return
-  update(node, { nextTelling: after(now, reportInterval) })
+  const interval = Math.max(reportInterval, turn * node.config.nodes.length)
+  update(node, { nextTelling: after(now, millis(interval)) })
   noteHolders(node)
   for (const { id } of node.config.nodes) if (id !== node.self.id) sendProgress(step, id)
+}
+
+function takesTurns({ config }: LinksState): boolean {
+  return config.nodes.length > fewNodes
+}
+
+/** When this node reports a step of its own. All nodes take that step at about the same time. */
+function ownTurn(node: LinksState, now: Instant): Instant {
+  const position = node.config.nodes.findIndex(({ id }) => id === node.self.id)
+  return takesTurns(node) ? after(now, millis(turn * position)) : now
 }
 
 export function nextRotationWork(node: LinksState): Instant | undefined {
@@ -219,7 +234,7 @@ function learn({ node, now }: LinksStep, reported: Pick<Report, "has" | "sends" 
   const has = union(rotation.has, [...reported.has, ...reported.sends])
   const leftOut = union(rotation.leftOut, reported.left)
   const isNews = has.length + sends.length > rotation.has.length + rotation.sends.length
-  update(node, { has, sends, leftOut, ...(isNews ? { nextTelling: now } : {}) })
+  update(node, { has, sends, leftOut, ...(isNews && !takesTurns(node) ? { nextTelling: now } : {}) })
   if (isNews) noteHolders(node)
 }
 
@@ -267,7 +282,7 @@ export function onRingKeysChanged(step: LinksStep, keys: RingKeys): void {
     : { ...own, leftOut: [] }
   update(node, {
     ...{ ...progress, keys, isChanging: false, wanted: undefined, problem: undefined, request: undefined },
-    nextTelling: now,
+    nextTelling: ownTurn(node, now),
     pausedUntil: after(now, stepPause),
   })
   noteHolders(node)

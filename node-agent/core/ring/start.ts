@@ -22,6 +22,7 @@ export function startRing(
     oldLeases: [{ ...before, members: undefined }],
     rejected: "",
     gatherRound: 0,
+    strain: undefined,
     sequence: durable.state.ringSequence,
     peers: new Map(others.map((peer) => [peer.id, newPeer(peer, self, now)])),
     steadiness: new Map(),

@@ -1,6 +1,6 @@
 /** SPEC R17: a node that keeps breaking the ring is named and held back, unless the others need it. */
 import { expect, test } from "vitest"
-import { probesAll } from "../../../node-agent/core/ring/flapping.ts"
+import { measuredMembers } from "../../../node-agent/core/ring/flapping.ts"
 import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import type { HostStatus } from "../../../node-agent/host/control/messages.ts"
@@ -81,7 +81,7 @@ test.each([
     world.lossy.clear()
     world.run(80_000)
     for (const id of world.hosts.keys())
-      expect([statusAt(world, id).flapping, probesAll(world.core(id))]).toEqual([[], false])
+      expect([statusAt(world, id).flapping, measuredMembers(world.core(id))]).toEqual([[], []])
     expect(world.violations).toEqual([])
   },
 )
@@ -104,7 +104,7 @@ test("[R17] a node that is only late, or restarts, starts no survey", () => {
   world.kill(3)
   world.start(3)
   world.run(3_000)
-  expect([1, 2, 3].filter((id) => probesAll(world.core(id)))).toEqual([])
+  expect([1, 2, 3].flatMap((id) => measuredMembers(world.core(id)))).toEqual([])
 })
 
 test("[L9] the death of a node that runs nothing does not pause the service of a majority", () => {

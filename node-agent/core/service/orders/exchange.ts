@@ -27,6 +27,9 @@ import { learnOrders } from "./learning.ts"
 /** In ms between two requests. An operator who waits for an answer gets the shorter one. */
 const requestInterval = { usual: millis(250), waiting: millis(40) } as const
 
+/** The least time between two requests, in ms per peer that is asked, so that a busy site is not flooded. */
+const intervalPerPeer = 5
+
 /** How long a node asks for a list that a peer has named. */
 const fetchTimeout = millis(5_000)
 
@@ -173,7 +176,8 @@ export function requestOrders(step: ServiceStep): void {
   const { node, now } = step
   const due = nextOrdersRequest(node)
   if (due === undefined || due > now) return
-  for (const id of peersToAsk(node, now)) {
+  const asked = peersToAsk(node, now)
+  for (const id of asked) {
     const { digest, wantedUntil, isAwaited } = peerOrders(node, id)
     const isKnown = digest === node.orders.digest
     if (wantedUntil !== undefined && (isKnown || wantedUntil <= now)) {
@@ -181,7 +185,8 @@ export function requestOrders(step: ServiceStep): void {
       updatePeerOrders(node, id, { wantedUntil: undefined, isAwaited: false })
     } else if (keepsOrders(node, id)) request(step, id)
   }
-  updateOrders(node, { nextRequest: after(now, requestInterval[isConfirming(node) ? "waiting" : "usual"]) })
+  const interval = requestInterval[isConfirming(node) ? "waiting" : "usual"]
+  updateOrders(node, { nextRequest: after(now, millis(Math.max(interval, intervalPerPeer * asked.length))) })
 }
 
 /** A node has sealed these orders, so they are valid even if the witness is not trusted. */
