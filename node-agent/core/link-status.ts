@@ -31,6 +31,13 @@ interface LinkDirection {
   readonly loss_percent: number
 }
 
+/** A peer is alive if it is in this node's ring, or if the heartbeats of its site name it. */
+export function isAlive({ view, ring, sites }: NodeState, { node: peer, sameSite }: Peer): boolean {
+  if (sameSite) return ring !== undefined && view?.members.includes(peer.id) === true
+  const site = sites.get(peer.site)
+  return site !== undefined && !site.silent && site.members.includes(peer.id)
+}
+
 /** Links to a node outside the view are not watched, so only frames that arrive over them count. */
 export function linksStatus(
   node: NodeState,
@@ -123,21 +130,22 @@ export interface PathDoubt {
 }
 
 /** The forecast assumes that the paths work. While one does not, no failure is known to be survived. */
-export function withPathDoubts(node: NodeState, status: NodeStatus): NodeStatus {
-  const doubts = doubtsOf(node, status)
-  const reason = doubts[0]?.reason
-  if (reason === undefined) return status
-  const forecast = status.forecast?.map((failure): FailureForecast => {
+export function withPathDoubts(
+  forecast: readonly FailureForecast[],
+  doubts: readonly PathDoubt[] | undefined,
+): readonly FailureForecast[] {
+  const reason = doubts?.[0]?.reason
+  if (reason === undefined) return forecast
+  return forecast.map((failure): FailureForecast => {
     const services = failure.services.map(
       (each): ServiceForecast =>
         each.outcome === "survived" ? { service: each.service, outcome: "unknown", reason } : each,
     )
     return { ...failure, outcome: worstOf(services), within_ms: undefined, services }
   })
-  return { ...status, path_doubts: doubts, forecast: forecast ?? [] }
 }
 
-function doubtsOf({ self, links }: NodeState, { peers, sites }: NodeStatus): readonly PathDoubt[] {
+export function pathDoubts({ self, links }: NodeState, { peers, sites }: NodeStatus): readonly PathDoubt[] {
   const doubt = (reason: string, between_sites: boolean): PathDoubt => ({ reason, between_sites })
   return [
     ...peers

@@ -13,6 +13,7 @@ import { withPacing } from "./forecast/pacing.ts"
 import { type PathRisk, pathRisksOf } from "./forecast/path-risks.ts"
 import { type FailoverReason, failoverText } from "./forecast/reasons.ts"
 import { quorumOf } from "./forecast/votes.ts"
+import { type PathDoubt, withPathDoubts } from "./link-status.ts"
 import { type Safety, safetyOf } from "./service/grade.ts"
 import type { NodeState } from "./state.ts"
 import { nameOf } from "./step/step.ts"
@@ -54,7 +55,11 @@ export interface Outlook {
   readonly path_risks?: readonly PathRisk[] | undefined
 }
 
-export function forecastStatus(node: NodeState, now: Instant): Outlook {
+export function forecastStatus(
+  node: NodeState,
+  now: Instant,
+  doubts: readonly PathDoubt[] | undefined,
+): Outlook {
   const { view } = node
   const path_risks = pathRisksOf(node)
   if (view === undefined) return { outlook: [], forecast: [], path_risks }
@@ -81,7 +86,7 @@ export function forecastStatus(node: NodeState, now: Instant): Outlook {
           ]
         : [],
     )
-    const doubts = impacts.flatMap(({ outcome, loss, reason }) =>
+    const unknown = impacts.flatMap(({ outcome, loss, reason }) =>
       outcome === "unknown" ? [{ loss, ...worded(reason) }] : [],
     )
     const rest = view.members.filter((id) => id !== owner)
@@ -95,10 +100,28 @@ export function forecastStatus(node: NodeState, now: Instant): Outlook {
       fencing: safetyOf(node, service).grade,
       needs_witness: quorumOf(snapshot, rest).needsWitness,
       threats,
-      ...(doubts.length > 0 ? { doubts } : {}),
+      ...(unknown.length > 0 ? { doubts: unknown } : {}),
     }
   })
-  return { outlook, forecast: failures.map(summed), path_risks }
+  return { outlook, forecast: withPathDoubts(failures.map(summed), doubts), path_risks }
+}
+
+/** Adds the fields of the forecast, which call `compute` when one of them is first read. */
+export function withLazyForecast<Status>(status: Status, compute: () => Outlook): Status & Outlook {
+  let known: Outlook | undefined
+  const computed = (): Outlook => (known ??= compute())
+  return {
+    ...status,
+    get outlook() {
+      return computed().outlook
+    },
+    get forecast() {
+      return computed().forecast
+    },
+    get path_risks() {
+      return computed().path_risks
+    },
+  }
 }
 
 function summed({ kind, name, impacts }: Failure): FailureForecast {

@@ -1,8 +1,8 @@
 /** Splits a byte stream into lines of JSON. An unfinished line has a maximum length. */
 import { StringDecoder } from "node:string_decoder"
 
-/** The longest line is a witness reply of 256 KB or the status of a large cluster. */
-export const lineCharactersMax = 1 << 20
+/** The longest line is the state of a node while one very large configuration replaces another. */
+export const lineCharactersMax = 1 << 21
 
 /**
  * Calls `line` with each parsed line. Throws `UnreadableStream` if a line is too long or not JSON. The other

@@ -7,7 +7,9 @@
 
 import { attempt } from "../../../protocol/result.ts"
 import { elapsed, type Instant, type Millis, millis } from "../../../protocol/units.ts"
-import type { NodeStatus } from "../../core/status.ts"
+import { isAlive } from "../../core/link-status.ts"
+import { hasQuorum } from "../../core/quorum/rights.ts"
+import type { NodeState } from "../../core/state.ts"
 import { holdText } from "../../core/step/start-hold.ts"
 import type { Native } from "./native.ts"
 
@@ -31,11 +33,11 @@ export class ServiceManager {
     if (native !== undefined && path !== undefined && path !== "") this.#send = sender(native, path)
   }
 
-  see(status: NodeStatus, now: Instant, takesCommands: boolean): void {
+  see(node: NodeState, now: Instant, takesCommands: boolean): void {
     if (this.#send === undefined) return
-    const hasStarted = status.membership === "operational" || status.start_hold?.kind === "other-machine"
+    const hasStarted = membershipOf(node) === "operational" || node.startHold?.kind === "other-machine"
     const isReady = this.#isReady || (hasStarted && takesCommands) || elapsed(this.#from, now) >= readyTimeout
-    this.tell(isReady, summaryOf(status))
+    this.tell(isReady, summaryOf(node, now))
   }
 
   /** `summary` is the line that `systemctl status` shows. */
@@ -52,14 +54,24 @@ export class ServiceManager {
   }
 }
 
-function summaryOf({ node, membership, rights, peers, services, start_hold: hold }: NodeStatus): string {
-  if (hold !== undefined) return holdText(hold)
-  const alive = peers.filter(({ state }) => state === "alive").length + 1
-  const own = services.filter(({ owner, state }) => owner === node.name && state === "running")
+function membershipOf({ leaving, membership }: NodeState): string {
+  return leaving === "no" ? membership.kind : "leaving"
+}
+
+function summaryOf(node: NodeState, now: Instant): string {
+  const { startHold, peers, ordered, activations, self, view } = node
+  if (startHold !== undefined) return holdText(startHold)
+  const alive = [...peers.values()].filter((peer) => isAlive(node, peer)).length + 1
+  const own = ordered.services.filter(
+    ({ service, assignment }) =>
+      assignment?.owner === self.id &&
+      activations.get(service)?.phase === "running" &&
+      view?.phases.get(self.id)?.get(service)?.cause !== "left-alone",
+  )
   return [
-    `${membership}, ${rights.voice.held ? "has quorum" : "no quorum"}`,
-    `${alive} of ${peers.length + 1} nodes alive`,
-    own.length === 0 ? "runs no service" : `runs ${own.map(({ name }) => name).join(", ")}`,
+    `${membershipOf(node)}, ${hasQuorum(node, now) ? "has quorum" : "no quorum"}`,
+    `${alive} of ${peers.size + 1} nodes alive`,
+    own.length === 0 ? "runs no service" : `runs ${own.map(({ service }) => service).join(", ")}`,
   ].join("; ")
 }
 

@@ -24,7 +24,7 @@ it.each([
       services: [],
       ring_key: { key: "1.d6d7faf75173", step, nodes, waits_for: [] },
     }
-    api.status = { kind: "status", at: monotonicNow(), status, host: {} } as unknown as StatusReport
+    api.status = { unprovedStops: () => [], at: monotonicNow(), status, host: {} } as unknown as StatusReport
   }
   api.lookAgain()
   await api.listen(apiSocketPath(directory))

@@ -34,11 +34,10 @@ async function agent(result: CommandResult = { kind: "done", message: "done" }, 
     () => undefined,
   )
   api.status = {
-    kind: "status",
     at: monotonicNow(),
     status: { ...status, ...more },
     host: {} as HostStatus,
-    unproved_stops: [],
+    unprovedStops: () => [],
   }
   await api.listen(apiSocketPath(directory))
   onTestFinished(() => api.close())

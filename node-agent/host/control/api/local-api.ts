@@ -1,7 +1,7 @@
 /**
  * The local API: HTTP over a Unix socket that only the agent's user can open.
  *
- * `GET /v1/status` returns the newest status with its age, after checking that the real-time process runs.
+ * `GET /v1/status` asks the real-time process for its state, and returns the newest status with its age.
  * `POST /v1/commands` hands an operator's command to the ring in charge and waits for the answer.
  */
 import { chmodSync, existsSync, rmSync } from "node:fs"
@@ -31,6 +31,7 @@ import type { FromControl, HostStatus, StatusReport, UnprovedStop } from "../mes
 import type { RunningConfiguration } from "../own-file.ts"
 import type { FailedStop } from "../services/replaced/old-services.ts"
 import type { Impairment } from "../services/runners.ts"
+import { statusDelay } from "../status/reporter.ts"
 import { parseCommand } from "./command-schema.ts"
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "./instance-requests.ts"
 import { Router } from "./router.ts"
@@ -92,9 +93,7 @@ const commandsMax = 16
 const firstStatusTimeout = 2_000
 /** In ms. A process that answers a probe later may have lost its rights since its last status. */
 const probeTimeout = 200
-/** In ms. A status arrives every second, and up to 100 ms late. */
-const statusDueAfter = 1_200
-/** In ms. A requested status is sent after 200 ms. The rest allows for a busy machine. */
+/** In ms. A requested status is sent within 200 ms. The rest allows for a busy machine. */
 const newStatusTimeout = 1_000
 
 export class LocalApi {
@@ -119,6 +118,8 @@ export class LocalApi {
   /** Sends to the real-time process. Without it, a status is not checked. */
   send: ((message: FromControl) => void) | undefined
   #nextStatus = Promise.withResolvers<void>()
+  /** When the state was reported, whereas `at` of the status also advances with each confirmation. */
+  #reportedAt: AdjustedInstant | undefined
   #isOverdue = false
   /** Concurrent requests share one check. */
   #checking: Promise<void> | undefined
@@ -190,9 +191,15 @@ export class LocalApi {
 
   set status(report: StatusReport) {
     this.#status = report
+    this.#reportedAt = report.at
     this.#isOverdue = false
     this.#nextStatus.resolve()
     this.#nextStatus = Promise.withResolvers()
+  }
+
+  /** The real-time process has found that the status was still true at `at`. */
+  confirm(at: AdjustedInstant): void {
+    if (this.#status !== undefined) this.#status = { ...this.#status, at }
   }
 
   /** Asks for a new status soon. */
@@ -244,7 +251,7 @@ export class LocalApi {
     // A control process that has just restarted gets its first status within a second.
     if (this.#status === undefined) await this.#awaitStatus(firstStatusTimeout)
     else if (this.send !== undefined && !this.#isOverdue) {
-      this.#checking ??= this.#check(this.#status).finally(() => {
+      this.#checking ??= this.#check().finally(() => {
         this.#checking = undefined
       })
       await this.#checking
@@ -254,18 +261,17 @@ export class LocalApi {
   }
 
   /**
-   * A lease may be much shorter than the time between two reports, so a recent report does not prove that the
-   * node still has its rights. Only a request causes a probe, so an idle node does no extra work.
+   * Gets a new status, unless there is one so recent that the real-time process would delay the next. A lease
+   * may be shorter than even that, so a probe must then show that the process still runs.
    */
-  async #check(last: StatusReport): Promise<void> {
-    const isRunning =
-      age(last.at) <= statusDueAfter &&
-      (await this.#run((request) => this.send?.({ kind: "probe", request }), probeTimeout)) !== undefined
-    if (isRunning) return
-    const before = this.#status
+  async #check(): Promise<void> {
+    const before = this.#reportedAt
+    const isRecent = before !== undefined && ageOf({ at: before }) < statusDelay
+    const probe = () => this.#run((request) => this.send?.({ kind: "probe", request }), probeTimeout)
+    if (isRecent && (await probe()) !== undefined) return
     this.lookAgain()
     await this.#awaitStatus(newStatusTimeout)
-    this.#isOverdue = this.#status === before
+    this.#isOverdue = this.#reportedAt === before
   }
 
   async #awaitStatus(timeout: number): Promise<void> {
@@ -275,18 +281,18 @@ export class LocalApi {
   }
 
   /** A report of the real-time process, with what only this process knows. */
-  answerTo({ at, status, host, unproved_stops }: StatusReport): StatusAnswer {
+  answerTo({ at, status, host, unprovedStops }: StatusReport): StatusAnswer {
     const virtualIps = this.virtualIps(status)
     const witness_location = this.witness?.location
     const failedStops = this.failedStops()
     const impairments = this.impairments()
     const unbound = this.unboundHealthPorts()
     return {
-      age_ms: Math.round(age(at)),
+      age_ms: ageOf({ at }),
       overdue: this.#isOverdue || undefined,
       status,
       host,
-      unproved_stops,
+      unproved_stops: unprovedStops(),
       witness_location,
       witness_answer_ms: this.witness?.answerTimes[0],
       witness_second_answer_ms: this.witness?.answerTimes[1],
@@ -367,8 +373,9 @@ export function timeoutFor(command: OperatorCommand): number {
   return (command.destroyed ?? []).length === 0 ? configureTimeout : destroyedTimeout
 }
 
-function age(at: AdjustedInstant): number {
-  return Math.max(elapsed(at, monotonicNow()), 0)
+/** In whole ms. */
+export function ageOf({ at }: Pick<StatusReport, "at">): number {
+  return Math.round(Math.max(elapsed(at, monotonicNow()), 0))
 }
 
 /** `undefined` if the header is not percent-encoded. */

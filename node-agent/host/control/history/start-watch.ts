@@ -13,8 +13,8 @@ import type { LogLine } from "../messages.ts"
 interface Origin {
   readonly kind: Loss["kind"]
   readonly name: string
-  /** From the forecast for the loss of the node. */
-  readonly promised?: number | undefined
+  /** From the forecast for the loss of the node, which is computed only if the node is lost. */
+  readonly promised?: () => number | undefined
   /** The last status that showed the service running there. */
   readonly seenAt: number
   readonly lost?: { readonly heardAt: number | undefined } | undefined
@@ -62,15 +62,18 @@ export class StartWatch {
 /** Undefined unless the service is known to run, so that the last promise before a loss is kept. */
 function originOf(
   { name, state, owner, active_site }: NodeStatus["services"][number],
-  { ring, membership, forecast = [] }: NodeStatus,
+  status: NodeStatus,
   seenAt: number,
 ): Origin | undefined {
+  const { ring, membership } = status
   if (state !== "running" || owner === undefined)
     return active_site === undefined ? undefined : { kind: "site", name: active_site, seenAt }
   // During recovery, the status still lists the members of the previous ring.
   if (membership === "recovery" || ring?.members.includes(owner) !== true) return undefined
-  const failure = forecast.find((each) => each.kind === "node" && each.name === owner)
-  const promised = failure?.services.find(({ service }) => service === name)?.within_ms
+  const promised = (): number | undefined =>
+    status.forecast
+      ?.find((failure) => failure.kind === "node" && failure.name === owner)
+      ?.services.find(({ service }) => service === name)?.within_ms
   return { kind: "node", name: owner, promised, seenAt }
 }
 
@@ -114,7 +117,8 @@ function startOf(line: LogLine, origin: Origin | undefined, { all, config }: Sta
   if (origin?.lost === undefined) return { service, line, steps: own }
   const { kind, name, lost, seenAt } = origin
   const configured = config.services.find((each) => each.name === service)
-  const promised = kind === "node" ? origin.promised : configured && takeoverBounds(config, configured).site
+  const promised =
+    kind === "node" ? origin.promised?.() : configured && takeoverBounds(config, configured).site
   const lines = before.filter(({ at }) => at >= seenAt && at <= begun.at)
   const steps =
     kind === "node" ? nodeSteps(name, lines, begun) : siteSteps(name, configured?.ticket ?? "", lines)

@@ -4,7 +4,7 @@
  */
 import type { ControlEffect, ToControl } from "../messages.ts"
 
-const deferred: readonly ToControl["kind"][] = ["log", "trace", "status"]
+const deferred: readonly ToControl["kind"][] = ["log", "trace", "state"]
 const urgent: readonly ControlEffect["kind"][] = ["prepare-service", "start-service", "stop-service"]
 
 export class UrgentFirst {

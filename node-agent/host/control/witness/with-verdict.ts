@@ -12,7 +12,7 @@ import { shortened } from "../../../verdict/shortened.ts"
 import type { Verdict } from "../../../verdict/verdict.ts"
 import { judge } from "../../../verdict/verdict.ts"
 import { packedOutline } from "../../witness/outline.ts"
-import type { LocalApi, StatusAnswer } from "../api/local-api.ts"
+import { ageOf, type LocalApi, type StatusAnswer } from "../api/local-api.ts"
 import { redactedEvent, redactedStatus } from "./redaction.ts"
 
 /** A larger document gets no verdict, so that it stays far below the limit of a post. */
@@ -68,7 +68,11 @@ export function withOverview(summary: Summary, overviewOf: () => ReportedOvervie
 }
 
 /** A change is posted at once, so the latest status may still say "survived" about the time before it. */
-function describesSameState({ status, age_ms }: StatusAnswer, summary: Summary, now: WallTime): boolean {
+function describesSameState(
+  { status, age_ms }: Pick<StatusAnswer, "status" | "age_ms">,
+  summary: Summary,
+  now: WallTime,
+): boolean {
   const { view, state, events } = summary
   if (view === undefined || status.ring?.id !== ringKey(view.ring)) return false
   const isRunning = (services: readonly { name: string; state: string }[], name: string): boolean =>
@@ -84,13 +88,17 @@ export function postOf(
   summary: Summary,
   config: ClusterConfig,
   api: Pick<LocalApi, "status" | "answerTo" | "failed">,
-
   now: WallTime,
 ): Summary {
   const { status } = api
   let posted = disclosed(summary, config)
   try {
-    if (status === undefined) return posted
+    // A post about a change gets no verdict, so it need not wait for the forecast.
+    if (
+      status === undefined ||
+      !describesSameState({ status: status.status, age_ms: ageOf(status) }, posted, now)
+    )
+      return posted
     const answer = redactedStatus(api.answerTo(status), config)
     posted = withLinks(withVerdict(posted, answer, judge(answer), now), answer, config)
     return withOverview(posted, () => overviewToReport(answer, config, now))

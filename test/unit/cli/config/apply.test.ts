@@ -86,11 +86,10 @@ async function applyAt(
   }
   api.lookAgain = () => {
     api.status = {
-      kind: "status",
       at: monotonicNow(),
       status: quorate,
       host: { scheduling: "nice" },
-      unproved_stops: unproved,
+      unprovedStops: () => unproved,
     } as unknown as StatusReport
   }
   api.lookAgain()

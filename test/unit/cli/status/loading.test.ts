@@ -24,7 +24,7 @@ const config = configOf("1x3")
 const status = statusOf(nodeInView(config, [1, 2, 3]), at(1200))
 const host = { scheduling: "fifo", realtime: [], sockets: [], gate: { kind: "ready", owned: true } }
 beforeEach(() => {
-  api.status = { kind: "status", at: monotonicNow(), status, host } as unknown as StatusReport
+  api.status = { unprovedStops: () => [], at: monotonicNow(), status, host } as unknown as StatusReport
 })
 api.configuration = { config } as RunningConfiguration
 await api.listen(apiSocketPath(directory))
@@ -123,4 +123,15 @@ it("status sorts names as English collation does", () => {
     }),
     { numRuns: 3_000 },
   )
+})
+
+it("[H2] only the control process contains the status and the forecast", () => {
+  const contains = (bundle: string) => {
+    const code = readFileSync(join(dirname(program), bundle), "utf8")
+    return ["serviceStatus", "forecastStatus", "unprovedStops"].map((name) =>
+      code.includes(`function ${name}(`),
+    )
+  }
+  expect(contains("control.js")).toEqual([true, true, true])
+  expect(contains("realtime.js")).toEqual([false, false, false])
 })

@@ -116,8 +116,9 @@ describe("the control process", { timeout: 20_000 }, () => {
   it("answers pings and samples health", async () => {
     const first = agentOf(quick).control()
     first.send({ kind: "ping", id: 7 })
-    expect(await first.message("pong")).toEqual({ kind: "pong", id: 7 })
-    expect((await first.message("health")).sample.cpuLoadPercent).toBeGreaterThanOrEqual(0)
+    const { id, sample } = await first.message("pong")
+    expect(id).toBe(7)
+    expect(sample?.cpuLoadPercent).toBeGreaterThanOrEqual(0)
   })
 
   it("keeps answering pings while its witness does not answer", async () => {

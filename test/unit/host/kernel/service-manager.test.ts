@@ -1,10 +1,13 @@
 import { closeSync } from "node:fs"
 import { join } from "node:path"
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest"
-import type { NodeStatus } from "../../../../node-agent/core/status.ts"
+import type { NodeState } from "../../../../node-agent/core/state.ts"
 import { loadNative, type Native } from "../../../../node-agent/host/kernel/native.ts"
 import { ServiceManager } from "../../../../node-agent/host/kernel/service-manager.ts"
 import { type Instant, after as later, millis } from "../../../../protocol/units.ts"
+import { service } from "../../../support/config-builder.ts"
+import { configOf, selfLease } from "../../../support/layouts.ts"
+import { nodeInView } from "../../core/node-builder.ts"
 import { temporaryDirectory } from "../fixtures.ts"
 
 let native: Native
@@ -16,17 +19,21 @@ beforeAll(async () => {
 
 const start = 1_000 as Instant
 
-function statusIn(membership: string): NodeStatus {
+/** Node a1 of three. It runs `web`, a2 runs `ledger`, and a3 is down. */
+function stateIn(membership: "gather" | "operational"): NodeState {
+  const services = ["web", "ledger"].map((name) => service(name, selfLease))
+  const node = nodeInView(configOf("1x3", { service: services }), [1, 2])
+  const records = node.config.services.map(({ name }, index) => ({
+    service: name,
+    assignment: { owner: index + 1 },
+  }))
   return {
-    node: { name: "a1" },
-    membership,
-    rights: { voice: { held: membership === "operational" } },
-    peers: [{ state: "alive" }, { state: "down" }],
-    services: [
-      { name: "web", owner: "a1", state: "running" },
-      { name: "ledger", owner: "a2", state: "running" },
-    ],
-  } as unknown as NodeStatus
+    ...node,
+    membership: { kind: membership },
+    ring: membership === "operational" ? node.ring : undefined,
+    ordered: { ...node.ordered, services: records },
+    activations: new Map([["web", { phase: "running" }]]),
+  } as unknown as NodeState
 }
 
 /** A datagram socket, as systemd has it. `received` returns what came, or undefined. */
@@ -58,13 +65,13 @@ describe("the agent tells systemd", () => {
     (name) => {
       const { path, received } = manager(name)
       const reported = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
-      reported.see(statusIn("gather"), start, true)
-      expect(received()).toBe("STATUS=gather, no quorum; 2 of 3 nodes alive; runs web")
-      reported.see(statusIn("operational"), start, true)
+      reported.see(stateIn("gather"), start, true)
+      expect(received()).toBe("STATUS=gather, no quorum; 1 of 3 nodes alive; runs web")
+      reported.see(stateIn("operational"), start, true)
       expect(received()).toBe("READY=1\nSTATUS=operational, has quorum; 2 of 3 nodes alive; runs web")
-      reported.see(statusIn("operational"), start, true)
+      reported.see(stateIn("operational"), start, true)
       expect(received()).toBeUndefined()
-      reported.see(statusIn("gather"), start, true)
+      reported.see(stateIn("gather"), start, true)
       expect(received()).toMatch(/^READY=1\nSTATUS=gather, /)
     },
   )
@@ -72,18 +79,18 @@ describe("the agent tells systemd", () => {
   it("that it is ready if the node finds no ring for a long time, because systemd would kill it", () => {
     const { path, received } = manager("notify")
     const reported = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
-    reported.see(statusIn("gather"), later(start, millis(29_000)), true)
+    reported.see(stateIn("gather"), later(start, millis(29_000)), true)
     expect(received()).not.toMatch(/READY/)
-    reported.see(statusIn("gather"), later(start, millis(30_000)), true)
+    reported.see(stateIn("gather"), later(start, millis(30_000)), true)
     expect(received()).toMatch(/^READY=1\n/)
   })
 
   it("that it is ready only when it takes commands, because scripts give them right after the start", () => {
     const { path, received } = manager("notify")
     const reported = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
-    reported.see(statusIn("operational"), start, false)
+    reported.see(stateIn("operational"), start, false)
     expect(received()).not.toMatch(/READY/)
-    reported.see(statusIn("operational"), start, true)
+    reported.see(stateIn("operational"), start, true)
     expect(received()).toMatch(/^READY=1\n/)
   })
 
@@ -96,15 +103,15 @@ describe("the agent tells systemd", () => {
   it("again what it could not tell", () => {
     const path = join(temporaryDirectory(), "late")
     const reported = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
-    reported.see(statusIn("operational"), start, true)
+    reported.see(stateIn("operational"), start, true)
     const { received } = manager(path)
-    reported.see(statusIn("operational"), start, true)
+    reported.see(stateIn("operational"), start, true)
     expect(received()).toMatch(/^READY=1\n/)
   })
 })
 
 it("processes that the agent starts do not notify on its behalf", () => {
   const environment = { NOTIFY_SOCKET: "/run/systemd/notify", PATH: "/bin" }
-  new ServiceManager(undefined, start, environment).see(statusIn("operational"), start, true)
+  new ServiceManager(undefined, start, environment).see(stateIn("operational"), start, true)
   expect(environment).toEqual({ PATH: "/bin" })
 })

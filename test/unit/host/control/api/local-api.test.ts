@@ -38,7 +38,7 @@ it("a status that is asked for just after a restart of the control process is an
   api.send = () =>
     setImmediate(() => {
       api.status = {
-        kind: "status",
+        unprovedStops: () => [],
         at: 0,
         status: { node: { name: "a1" }, services: [] },
         host: {},
@@ -62,7 +62,12 @@ describe("a status that is recent", () => {
     const voice = { ...healthy.rights.voice, remaining_ms: lease }
     const status = { ...healthy, rights: { ...healthy.rights, ring_lease_ms: lease, voice } }
     const report = (): void => {
-      api.status = { kind: "status", at: monotonicNow(), status, host: { gate: { kind: "none" } } } as never
+      api.status = {
+        unprovedStops: () => [],
+        at: monotonicNow(),
+        status,
+        host: { gate: { kind: "none" } },
+      } as never
     }
     api.send = (message) => {
       if (!answers.includes(message.kind)) return
@@ -80,6 +85,13 @@ describe("a status that is recent", () => {
     api.send = () => setImmediate(report)
     report()
     expect(await hangs()).toBe(false)
+  })
+
+  it("is asked for again although it was confirmed, because a confirmation has no new measurements", async () => {
+    const { hangs, api } = await agentWith(45, ["probe"])
+    api.status = { ...api.status, at: monotonicNow() - 5_000 } as never
+    api.confirm(monotonicNow())
+    expect(await hangs()).toBe(true)
   })
 
   it.each([

@@ -4,9 +4,9 @@
  *
  * This file has no rule of its own: the core evaluates this node's state as it would be after the stop.
  */
-import { isOver, stoppedOn } from "../core/configuration/removals/removed-services.ts"
-import type { NodeState } from "../core/state.ts"
-import type { UnprovedStop } from "./control/messages.ts"
+import { isOver, stoppedOn } from "../../../core/configuration/removals/removed-services.ts"
+import type { NodeState } from "../../../core/state.ts"
+import type { UnprovedStop } from "../messages.ts"
 
 export function unprovedStops(node: NodeState): readonly UnprovedStop[] {
   const { config, self, view } = node
