@@ -29,8 +29,8 @@ const period = 10_000
 const periods = 3
 const startLimit = 120_000
 const manyAddresses = 32
-/** In per cent of a core. */
-const manyGoal = 4
+/** The most that many idle services may cost, as a multiple of one. */
+const manyGoal = 1.5
 const nodes = ["a1", "a2", "a3"]
 const firstStage = 150
 
@@ -204,7 +204,11 @@ function report({ say, summarize }: Bench, results: readonly Result[]): void {
   compare("idle owner, CPU, fast", "cpu", fast, named("keepalived-0.01s"))
   compare("idle owner, resident memory", "resident", one, peer)
   compare("idle owner, private memory", "private", one, peer)
-  if (one && peer)
-    say(verdictLine("industrial, 1 address: less CPU than Pacemaker's owner", one.owner.cpu < peer.owner.cpu))
-  if (many) say(verdictLine(`${manyAddresses} services: at most ${manyGoal} %`, many.owner.cpu <= manyGoal))
+  const verdict = (what: string, goal: number, own: Result | undefined, other: Result | undefined): void => {
+    if (own === undefined || other === undefined) return say(`  not measured  ${what}`)
+    const ratio = own.owner.cpu / other.owner.cpu
+    say(verdictLine(`${what} (${ratio.toFixed(2)} times)`, ratio <= goal))
+  }
+  verdict("industrial, 1 address: no more CPU than Corosync with Pacemaker", 1, one, peer)
+  verdict(`${manyAddresses} services: at most ${manyGoal} times the CPU of one`, manyGoal, many, one)
 }
