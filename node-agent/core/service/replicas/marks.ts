@@ -90,7 +90,11 @@ export function makeMark(
 export function newHistory(node: ServiceState, service: ServiceConfig): InSyncSet["history"] {
   if (ringVersion(node) < sharesMarks) return undefined
   const known = [newestSet(node, service)?.history, node.highWater.get(service.name)?.highest.history]
-  return Math.max(Math.floor(node.wall / 10_000) * 10, ...known.map((history = 0) => history + 1))
+  return Math.max(historyByClock(node), ...known.map((history = 0) => history + 1))
+}
+
+export function historyByClock({ wall }: ServiceState): number {
+  return Math.floor(wall / 10_000) * 10
 }
 
 /** An open primary needs a new history if its set has none, or if its marks could never be the highest. */
