@@ -1,15 +1,18 @@
-/** The links to a peer and to other sites, as `quorumbeat status` shows them. Decides nothing. */
+/** The peers, and the links to them and to other sites, as `quorumbeat status` shows them. Decides nothing. */
 import { formatLink, linksOf } from "../../protocol/configuration/spare-links.ts"
 import type { LinkState } from "../../protocol/frames/frame.ts"
+import type { HealthEntry } from "../../protocol/frames/health.ts"
 import { elapsed, type Instant, millis, type SiteId } from "../../protocol/units.ts"
 import { type FailureForecast, type ServiceForecast, worstOf } from "../../protocol/verdict.ts"
 import { lossShare, stateOf } from "./link/links.ts"
 import { dropsLargeFrames } from "./link/size-probes.ts"
+import { isInStandby } from "./replicated/apply.ts"
 import { knownSteadiness } from "./ring/flapping.ts"
 import { probeInterval } from "./ring/peers.ts"
 import type { Peer } from "./ring/state.ts"
+import { unheardOf } from "./ring/trouble-status.ts"
 import type { NodeState } from "./state.ts"
-import type { NodeStatus } from "./status.ts"
+import type { NodeHealth, NodeStatus } from "./status.ts"
 
 export interface LinkStatus {
   /** Counted from 1. */
@@ -29,6 +32,39 @@ interface LinkDirection {
   readonly heard_ms: number | undefined
   readonly jitter_ms: number
   readonly loss_percent: number
+}
+
+export function peerStatus(node: NodeState, peer: Peer, now: Instant): NodeStatus["peers"][number] {
+  const heardAt = node.links.peers.get(peer.node.id)?.heard
+  const heard = heardAt === undefined ? undefined : Math.round(elapsed(heardAt, now))
+  const window = peer.sameSite ? 3 * probeInterval(node) : node.config.timings.wanSilent
+  const recent = heard !== undefined && heard < window
+  const alive = isAlive(node, peer)
+  return {
+    id: peer.node.id,
+    name: peer.node.name,
+    site: peer.node.site,
+    state: alive ? "alive" : recent ? "init" : "down",
+    standby: isInStandby(node.ordered, peer.node.id),
+    heard_ms: heard,
+    unheard: alive ? undefined : unheardOf(node, peer, now),
+    ...healthOf(peer.health),
+    configuration_agrees:
+      peer.health === undefined ? undefined : peer.health.configChecksum === node.health.configChecksum,
+    links: linksStatus(node, peer, alive, now),
+    ...pathFaults(node, peer, alive || recent, now),
+  }
+}
+
+export function healthOf(health: HealthEntry | undefined): NodeHealth {
+  return {
+    cpu_load_percent: health?.cpuLoadPercent,
+    memory_pressure_percent: health?.memoryPressurePercent,
+    clock_deviation_us: health?.clockDeviationMicros,
+    clock_source: health?.clockSource,
+    lateness_ms: health === undefined ? undefined : Math.round(health.lateness),
+    uplink: health?.uplink,
+  }
 }
 
 /** A peer is alive if it is in this node's ring, or if the heartbeats of its site name it. */
@@ -92,7 +128,7 @@ export interface PathFaults {
 /** A peer that does not hear this node sends it a hello every two seconds. */
 const otherKeyShownFor = millis(5_000)
 
-export function pathFaults(node: NodeState, peer: Peer, isHeard: boolean, now: Instant): PathFaults {
+function pathFaults(node: NodeState, peer: Peer, isHeard: boolean, now: Instant): PathFaults {
   const { links = [], otherKeyAt } = node.links.peers.get(peer.node.id) ?? {}
   if (!isHeard)
     return otherKeyAt !== undefined && elapsed(otherKeyAt, now) < otherKeyShownFor

@@ -55,11 +55,7 @@ export interface Outlook {
   readonly path_risks?: readonly PathRisk[] | undefined
 }
 
-export function forecastStatus(
-  node: NodeState,
-  now: Instant,
-  doubts: readonly PathDoubt[] | undefined,
-): Outlook {
+export function forecastStatus(node: NodeState, now: Instant, doubts?: readonly PathDoubt[]): Outlook {
   const { view } = node
   const path_risks = pathRisksOf(node)
   if (view === undefined) return { outlook: [], forecast: [], path_risks }

@@ -23,7 +23,7 @@ export interface ReporterOptions {
   readonly reported: (now: Instant) => void
 }
 
-/** Maximum delay between a change and the status that shows it, and minimum time between two requested ones. */
+/** Maximum delay between a change and its report, and minimum time between two requested reports. */
 export const statusDelay = millis(200)
 /** An idle node reports this often, so that the first status of a failover does not run uncompiled code. */
 const restMax = millis(10_000)

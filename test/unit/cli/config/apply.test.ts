@@ -29,7 +29,7 @@ interface Agent {
   readonly running: string
   /** Leftovers of an interrupted command. */
   readonly note?: Note
-  readonly unproved?: StatusReport["unproved_stops"]
+  readonly unproved?: ReturnType<StatusReport["unprovedStops"]>
   /** `before`: the kinds of earlier commands. */
   readonly refuses?: (kind: string, before: readonly string[]) => Refusal["reason"] | undefined
 }

@@ -7,6 +7,7 @@ import { parseCommand } from "../../../../../node-agent/host/control/api/command
 import { apiSocketPath, LocalApi } from "../../../../../node-agent/host/control/api/local-api.ts"
 import { monotonicNow } from "../../../../../node-agent/host/kernel/clock.ts"
 import { judge } from "../../../../../node-agent/verdict/verdict.ts"
+import { after, millis } from "../../../../../protocol/units.ts"
 import { configOf } from "../../../../support/layouts.ts"
 import { at, nodeInView } from "../../../core/node-builder.ts"
 import { temporaryDirectory } from "../../fixtures.ts"
@@ -89,7 +90,7 @@ describe("a status that is recent", () => {
 
   it("is asked for again although it was confirmed, because a confirmation has no new measurements", async () => {
     const { hangs, api } = await agentWith(45, ["probe"])
-    api.status = { ...api.status, at: monotonicNow() - 5_000 } as never
+    api.status = { ...api.status, at: after(monotonicNow(), millis(-5_000)) } as never
     api.confirm(monotonicNow())
     expect(await hangs()).toBe(true)
   })
