@@ -60,6 +60,9 @@ const measurements: Routine = {
   lateness: true,
 }
 
+/** A condition that cannot be judged, such as a clock without a daemon, begins again with each sample. */
+const unrated: Routine = { since: true }
+
 /** The fields that keep changing in an idle node. */
 const routine: Routine = {
   steppedAt: true,
@@ -70,7 +73,8 @@ const routine: Routine = {
   health: measurements,
   peers: { health: { ...measurements, services: true }, nextHello: true, nextProbe: true },
   activations: { right: { deadline: true, written: true, writtenAt: true } },
-  conditions: { adjustment: { since: true }, rate: { since: true } },
+  conditions: { configuration: unrated, clock: unrated, adjustment: unrated, rate: unrated },
+  ownPaths: { sent: true },
   ordered: { number: true },
   watchdog: { nextFeed: true },
   view: { voice: { deadline: true, grantedAt: true } },

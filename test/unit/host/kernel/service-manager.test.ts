@@ -23,9 +23,9 @@ const start = 1_000 as Instant
 function stateIn(membership: "gather" | "operational"): NodeState {
   const services = ["web", "ledger"].map((name) => service(name, selfLease))
   const node = nodeInView(configOf("1x3", { service: services }), [1, 2])
-  const records = node.config.services.map(({ name }, index) => ({
+  const records = node.config.services.map(({ name }) => ({
     service: name,
-    assignment: { owner: index + 1 },
+    assignment: { owner: name === "web" ? 1 : 2 },
   }))
   return {
     ...node,
