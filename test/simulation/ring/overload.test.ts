@@ -16,8 +16,8 @@ const { nodes, cpu } = isLongRun
 
 const idsUpTo = (last: number) => Array.from({ length: last }, (_, index) => index + 1)
 
-function worldOf(count: number, cost?: CpuCost): World {
-  const config = accepted(parse({ ...oneSite(count), service: [service("ledger", selfLease)] }))
+function worldOf(count: number, cost?: CpuCost, timings = {}): World {
+  const config = accepted(parse({ ...oneSite(count), timings, service: [service("ledger", selfLease)] }))
   return new World(config, { seed: 1, lanDelay: 0.1, cpu: cost })
 }
 
@@ -67,12 +67,26 @@ test("[R20] a site that is short of CPU time forms its ring, loses a node and ta
   expect(idsUpTo(nodes).map((id) => slowdown(world.core(id)))).toEqual(idsUpTo(nodes).map(() => 1))
 })
 
-test("[R20] it also heals a partition, and the probes for a late token do not break the new ring", () => {
+test("[R20] it also heals a partition", () => {
   const world = formed(nodes, cpu)
   for (const a of idsUpTo(nodes / 2 + 1)) for (let b = nodes / 2 + 2; b <= nodes; b++) world.cut(a, b)
   world.run(3_000)
   world.heal()
   settle(world)
+})
+
+test("[R4] members do not keep probing a predecessor that answers while the token is late", () => {
+  const world = worldOf(16, undefined, { lease_ms: 2_000 })
+  world.start()
+  settle(world)
+  // Each pass takes 640 ms, so the token is overdue for eight retransmission intervals.
+  for (const id of idsUpTo(16)) world.slowed.set(`${id}>${(id % 16) + 1}/0`, () => 40)
+  let probes = 0
+  world.runUntil(() => {
+    probes = Math.max(probes, world.core(9).ring?.overdue?.probe ?? 0)
+    return false
+  }, 2_000)
+  expect(probes).toBe(3)
 })
 
 test("[R20] a node that does not back off, like one of 0.4.0, keeps the joins of those that do", () => {
@@ -86,10 +100,9 @@ test("[R20] a node that does not back off, like one of 0.4.0, keeps the joins of
   }
   const from = world.log.length
   world.powerOff(7)
-  world.run(600)
-  // A second death leaves a join behind that the slow nodes keep for many seconds.
+  // A second death leaves a join behind, so the slow nodes stay in Gather for seconds.
+  expect(world.runUntil(() => world.core(5).membership.kind === "gather", 1_000)).toBe(true)
   world.powerOff(5)
-  world.kill(8)
   settle(world)
   const views = world.log.slice(from).filter(({ event, node }) => event === "view-installed" && node === 1)
   expect(views.map(({ fields }) => fields.members)).not.toContain("1")
