@@ -1,5 +1,6 @@
 /** Faults of the cluster other than services that are not running, with advice for each. */
 
+import { catalogue } from "../../protocol/events/catalogue.ts"
 import type { Destination } from "../../protocol/frames/paths.ts"
 import { remedyIn } from "../../protocol/released-texts.ts"
 import { type Advice, command, fixOf, remedy } from "../../protocol/remedy.ts"
@@ -271,7 +272,7 @@ export function pathRemedy(to: Destination): string {
 
 /** Faults that would make the witness's vote unavailable when it is needed. */
 function witnessFaults({ witness, peers, node }: Status, from: Viewpoint): readonly Problem[] {
-  const { state, uplink, reason = "", refused = [], copies = [] } = witness
+  const { state, uplink, reason = "", refused = [], copies = [], certificate_warning: expiry } = witness
   if (state === "none") return []
   const others = peers.filter(
     (peer) => peer.site === node.site && peer.state === "alive" && peer.uplink === "failing",
@@ -298,6 +299,7 @@ function witnessFaults({ witness, peers, node }: Status, from: Viewpoint): reado
           ),
         ]
       : []),
+    ...(expiry === undefined ? [] : [problem(expiry, catalogue["witness-certificate-expiring"].advice)]),
     ...(reason === restored ? [problem(held, advice)] : []),
     ...copies.map((name) =>
       problem(

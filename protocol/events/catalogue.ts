@@ -363,6 +363,16 @@ export const catalogue = catalogueOf({
     explainedBy: ["node-down"],
   }),
   "witness-reachable": ends(["witness-unreachable"], "node", "reaches the witness again"),
+  "witness-certificate-expiring": opens("warning", "node", "sees a witness certificate that expires soon", {
+    advice:
+      "Renew the certificate of the witness or of its TLS proxy. Once it has expired, nodes get no vote.",
+    manual: "how-to/operate/witness.md#renew-the-certificate",
+  }),
+  "witness-certificate-renewed": ends(
+    ["witness-certificate-expiring"],
+    "node",
+    "no longer sees a witness certificate that expires soon",
+  ),
   "qdevice-lost": opens("warning", "node", "has no third vote: its corosync-qdevice is not connected", {
     advice: "On that node, run `systemctl restart corosync-qdevice`, then `quorumbeat status`.",
     explainedBy: ["node-down"],

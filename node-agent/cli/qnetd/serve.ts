@@ -1,22 +1,18 @@
 /** `quorumbeat qnetd` without an action: runs the service until SIGTERM or SIGINT. */
 import { once } from "node:events"
-import { existsSync } from "node:fs"
-import { join } from "node:path"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { createLog } from "../../host/control/log-writer.ts"
-import { readSecret } from "../../host/files/key.ts"
 import { RightsClock, rawClock } from "../../host/kernel/clock.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import { ServiceManager } from "../../host/kernel/service-manager.ts"
 import { exitStatus, failure, usageFailure, valid } from "../../processes/output.ts"
-import type { ServerCertificate } from "../../qnetd/host/connection.ts"
 import { ownPort } from "../../qnetd/host/corosync-conf.ts"
 import { type Enrolment, readEnrolments } from "../../qnetd/host/enrolment.ts"
+import { OwnCertificate } from "../../qnetd/host/own-certificate.ts"
 import { summaryOf } from "../../qnetd/host/report.ts"
 import { QuorumServer } from "../../qnetd/host/server.ts"
 import { openToolSocket } from "../../qnetd/host/tool-socket.ts"
-import { readInput } from "../input.ts"
 import { authorityFile } from "../witness/authority.ts"
 
 interface ServeValues {
@@ -37,7 +33,7 @@ export async function serve(values: ServeValues): Promise<number> {
   checkNames(directory, enrolments)
   const { listen = `127.0.0.1:${ownPort}` } = values
   const { host, port } = addressIn(listen)
-  const certificate = readCertificate(directory)
+  const certificate = valid(OwnCertificate.open(directory))
   const native = await loadNative()
   const library = native.kind === "ok" ? native.value : undefined
   const clock = new RightsClock(rawClock(library))
@@ -88,13 +84,4 @@ function addressIn(text: string): { readonly host: string; readonly port: number
   if (host !== "" && number > 0 && number < 65_536)
     return { host: host.replace(/^\[|\]$/g, ""), port: number }
   throw usageFailure(`--listen ${text}: expected an address and a port, for example 127.0.0.1:${ownPort}`)
-}
-
-/** For corosync-qdevice with TLS. Most need none, because the connection stays on this machine. */
-function readCertificate(directory: string): ServerCertificate | undefined {
-  const [file, authority] = [join(directory, "server.pem"), join(directory, "client-ca.pem")]
-  if (!existsSync(file)) return undefined
-  const both = valid(readSecret(file))
-  const clientAuthority = existsSync(authority) ? readInput(authority) : undefined
-  return { certificate: both, key: both, clientAuthority }
 }

@@ -47,6 +47,7 @@ const shownAsState: readonly string[] = [
   ...(["service-alone", "service-waits", "service-exposed", "service-stalled", "replica-fault"] as const),
   ...(["pointer-wrong", "pointer-unable", "fence-needed", "gate-missing", "configuration-mismatch"] as const),
   "saved-firewall-has-gate",
+  "witness-certificate-expiring",
   ...(["lease-file-failed", "state-file-failed", "clock-rate-off", "clock-adjusted-too-far"] as const),
 ] satisfies readonly EventKind[]
 

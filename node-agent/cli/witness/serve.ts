@@ -2,6 +2,7 @@
  * Runs a witness on this machine. `witness serve` keeps its own keys and serves HTTPS. `witness` without an
  * action is given its keys, and serves plain HTTP for a TLS proxy.
  */
+import { X509Certificate } from "node:crypto"
 import { existsSync } from "node:fs"
 import { hostname } from "node:os"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
@@ -21,11 +22,14 @@ import {
 } from "../../host/witness/own/address.ts"
 import {
   type Certificate,
+  type CertificateFiles,
   ensurePinnedCertificate,
   faultOf,
   readCertificate,
 } from "../../host/witness/own/certificate.ts"
 import { createSecrets, filesIn } from "../../host/witness/own/directory.ts"
+import { CertificateRenewal, pinnedLoader } from "../../host/witness/own/renewal.ts"
+import type { KeyPair } from "../../host/witness/supervisor.ts"
 import { findWorkerd } from "../../host/witness/workerd.ts"
 import { failure, print, succeeded, usageFailure, valid, warn } from "../../processes/output.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
@@ -121,7 +125,8 @@ async function serve(values: Values<typeof serveOptions>): Promise<number> {
   const listener = valid(parseListener(values.listen), `--listen ${values.listen}`)
   const givenUrl = values.url && valid(parsePublicUrl(values.url), `--url ${values.url}`)
   const url = givenUrl || likelyUrl(listener)
-  const operatorCertificate = readOperatorCertificate(values, url)
+  const operatorFiles = operatorFilesIn(values)
+  const operatorCertificate = operatorFiles && readOperatorCertificate(operatorFiles, url)
   const settings = { ...settingBindings(values), PUBLIC_URL: url, WORKERS_PLAN: "none" }
   requireSupportedMachine(findWorkerd())
 
@@ -137,7 +142,8 @@ async function serve(values: Values<typeof serveOptions>): Promise<number> {
   if (fault !== undefined) throw failure(`cannot listen on ${listen}: ${fault}; see --listen`)
   const ownName = /^[a-z\d][a-z\d.-]*$/i.test(hostname()) ? [hostname()] : []
   const hosts = [hostOf(url), hostOf(localUrl(listener)), ...ownName, "localhost"]
-  const tls = operatorCertificate ?? succeeded(ensurePinnedCertificate(files, keys, hosts))
+  const ensurePinned = () => ensurePinnedCertificate(files, keys, hosts)
+  const tls = operatorCertificate ?? succeeded(ensurePinned())
   storeAddress(stateDirectory, {
     url,
     // A CA vouches only for the public name.
@@ -147,22 +153,31 @@ async function serve(values: Values<typeof serveOptions>): Promise<number> {
 
   const native = await loadNative()
   const manager = new ServiceManager(native.kind === "ok" ? native.value : undefined, instant(0))
-  const onReady = (): void => {
-    print(`serving ${url} on ${listen}; SHA-256 of the certificate: ${tls.leaf.fingerprint256}`)
+  const onReady = ({ chain }: KeyPair = tls): void => {
+    print(
+      `serving ${url} on ${listen}; SHA-256 of the certificate: ${new X509Certificate(chain).fingerprint256}`,
+    )
     manager.tell(true, `serving ${url}`)
   }
   const witness = { listen, stateDirectory, bindings: { ...secrets, ...settings }, tls }
-  return succeeded(await runEmbeddedWitness(witness, { lock, warn, onReady }))
+  const load =
+    operatorFiles === undefined ? pinnedLoader(tls, ensurePinned) : () => readCertificate(operatorFiles)
+  const renewal = new CertificateRenewal({ first: tls, load, host: hostOf(url), warn })
+  return succeeded(await runEmbeddedWitness(witness, { lock, warn, onReady, renewed: () => renewal.check() }))
 }
 
-function readOperatorCertificate(values: Values<typeof serveOptions>, url: string): Certificate | undefined {
+function operatorFilesIn(values: Values<typeof serveOptions>): CertificateFiles | undefined {
   const { "tls-cert": certificate, "tls-key": certificateKey } = values
   if (certificate === undefined && certificateKey === undefined) return undefined
   if (certificate === undefined || certificateKey === undefined || !values.url)
     throw usageFailure("your own certificate needs all of --tls-cert, --tls-key and --url")
-  const read = valid(readCertificate({ certificate, certificateKey }))
+  return { certificate, certificateKey }
+}
+
+function readOperatorCertificate(files: CertificateFiles, url: string): Certificate {
+  const read = valid(readCertificate(files))
   const fault = faultOf(read.leaf, hostOf(url))
-  if (fault !== undefined) warn(`${certificate}: the certificate ${fault}, so nodes will refuse it`)
+  if (fault !== undefined) warn(`${files.certificate}: the certificate ${fault}, so nodes will refuse it`)
   return read
 }
 

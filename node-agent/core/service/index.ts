@@ -64,6 +64,7 @@ type ServiceEvent = Exclude<
       | "witness-replied"
       | "witness-failed"
       | "uplink-checked"
+      | "certificate-checked"
       | "paths-checked"
       | "health-sampled"
       | "file-compared"

@@ -14,7 +14,7 @@ const certificates = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/
 export function readAuthorities(path: string): Result<readonly string[], string> {
   const text = caught(path, () => readFileSync(path, "latin1"))
   if (text.kind === "error") return text
-  const found = text.value.match(certificates) ?? []
+  const found = certificatesIn(text.value)
   if (found.length === 0)
     return err(`${path}: contains no PEM certificate (expected -----BEGIN CERTIFICATE-----)`)
   for (const [index, certificate] of found.entries()) {
@@ -22,6 +22,11 @@ export function readAuthorities(path: string): Result<readonly string[], string>
     if (problem !== undefined) return err(`${path}: certificate ${index + 1} ${problem}`)
   }
   return ok(found)
+}
+
+/** The PEM blocks of the certificates in a text. */
+export function certificatesIn(text: string): readonly string[] {
+  return text.match(certificates) ?? []
 }
 
 function problemOf(text: string): string | undefined {

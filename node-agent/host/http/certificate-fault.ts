@@ -36,6 +36,11 @@ export function certificateFault(cause: unknown): CertificateFault | undefined {
   }
 }
 
+/** Whether a new or renewed CA certificate on this machine may repair the fault. */
+export function mayNeedAuthority(fault: string | undefined): boolean {
+  return fault === "certificate-unknown-issuer" || fault === "certificate-expired"
+}
+
 export const certificateAdvice: Readonly<Record<CertificateFault, string>> = {
   "certificate-expired": "its certificate has expired; renew it, or correct the clock of this machine",
   "certificate-not-yet-valid": "its certificate is not valid yet; correct the clock of this machine",

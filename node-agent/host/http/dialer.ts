@@ -11,8 +11,10 @@ import { connect, isIP, type LookupFunction, type Socket } from "node:net"
 import type { SecureContext } from "node:tls"
 import packageJson from "../../../package.json" with { type: "json" }
 import { err, ok, type Result } from "../../../protocol/result.ts"
+import { wallNow } from "../kernel/clock.ts"
 import { AddressBook } from "./addresses.ts"
-import { witnessUriPrefix } from "./certificate-fault.ts"
+import { type CertificateExpiry, chainOf, expiryOf } from "./certificate-expiry.ts"
+import { mayNeedAuthority, witnessUriPrefix } from "./certificate-fault.ts"
 import { faultOf, type PostFault } from "./faults.ts"
 import { http, tls } from "./node-http.ts"
 import {
@@ -24,6 +26,7 @@ import {
   proxyFor,
   proxyVariables,
 } from "./proxy.ts"
+import { authoritiesVersion, trustedAuthorities } from "./system-authorities.ts"
 
 /** Cloudflare's Browser Integrity Check refuses requests without this header. */
 export const userAgent = { "user-agent": `quorumbeat/${packageJson.version}` }
@@ -84,6 +87,8 @@ export class Dialer {
   #context: SecureContext | undefined
   /** A list of our own costs 13 MB (measured), so it is built only if Node's authorities are not enough. */
   #needsSystemAuthorities = false
+  /** The version of the system's lists in `#context`. `undefined` if it has only Node's authorities. */
+  #authoritiesVersion: string | undefined
   /** The subjectAltName of the last certificate that was refused. */
   refusedNames: string | undefined
   sourceFor: SourceChoice = () => undefined
@@ -123,16 +128,39 @@ export class Dialer {
 
   /** `signal` ends the attempt. It has no effect on a connection that was returned. */
   async open(url: URL, signal: AbortSignal): Promise<Opened> {
-    const hadAll = this.#usesOwnList()
+    const context = url.protocol === "https:" ? this.#secureContext() : undefined
     const opened = await this.#open(url, signal)
-    if (hadAll || opened.kind === "ok" || opened.error !== "certificate-unknown-issuer") return opened
-    if (!this.#needsSystemAuthorities) this.#context = undefined
-    this.#needsSystemAuthorities = true
-    return await this.#open(url, signal)
+    if (opened.kind === "ok" || !mayNeedAuthority(opened.error)) return opened
+    if (this.#authoritiesVersion !== authoritiesVersion()) {
+      this.#needsSystemAuthorities = true
+      this.#context = undefined
+    }
+    return this.#context === context ? opened : await this.#open(url, signal)
   }
 
-  #usesOwnList(): boolean {
-    return this.#needsSystemAuthorities || (this.#trust.authorities ?? []).length > 0
+  /** Opens a connection only to read the dates of the chain. `undefined` if no date was checked. */
+  async certificateExpiry(
+    url: URL,
+    signal: AbortSignal,
+  ): Promise<Result<CertificateExpiry | undefined, PostFault>> {
+    if (url.protocol !== "https:") return ok(undefined)
+    const opened = await this.open(url, signal)
+    if (opened.kind === "error") return opened
+    const { socket } = opened.value
+    const chain = socket instanceof tls.TLSSocket && socket.authorized ? chainOf(socket) : []
+    socket.destroy()
+    const [leaf] = chain
+    if (leaf === undefined || this.#trust.isPinned?.(leaf)) return ok(undefined)
+    return ok(expiryOf(chain, () => trustedAuthorities(this.#trust.authorities), wallNow()))
+  }
+
+  #secureContext(): SecureContext {
+    if (this.#context !== undefined) return this.#context
+    const { authorities = [] } = this.#trust
+    const usesOwnList = this.#needsSystemAuthorities || authorities.length > 0
+    this.#authoritiesVersion = usesOwnList ? authoritiesVersion() : undefined
+    this.#context = tls.createSecureContext(usesOwnList ? { ca: [...trustedAuthorities(authorities)] } : {})
+    return this.#context
   }
 
   async #open(url: URL, signal: AbortSignal): Promise<Opened> {
@@ -229,14 +257,11 @@ export class Dialer {
 
   async #secure(inner: Socket, url: URL, isPinned: Trust["isPinned"], signal: AbortSignal): Promise<Step> {
     const host = hostOf(url)
-    this.#context ??= this.#usesOwnList()
-      ? contextWith(this.#trust.authorities ?? [])
-      : tls.createSecureContext()
     const socket = tls.connect({
       socket: inner,
       host,
       ...(isIP(host) === 0 && { servername: host }),
-      secureContext: this.#context,
+      secureContext: this.#secureContext(),
       // Node still checks the chain and the name, and the result is enforced below.
       rejectUnauthorized: false,
     })
@@ -253,13 +278,6 @@ export class Dialer {
 }
 
 type Step = Result<Socket, PostFault>
-
-function contextWith(authorities: readonly string[]): SecureContext {
-  const all = [...tls.getCACertificates("default"), ...tls.getCACertificates("system"), ...authorities]
-  // Most authorities are in both lists, with different line breaks, and each copy costs memory.
-  const distinct = new Map(all.map((text) => [text.replace(/\s/g, ""), text]))
-  return tls.createSecureContext({ ca: [...distinct.values()] })
-}
 
 function isNetworkFault(fault: PostFault): boolean {
   return fault !== "tls" && !fault.startsWith("certificate-") && !fault.startsWith("proxy-")

@@ -10,6 +10,7 @@ import type { LookupFunction, Socket } from "node:net"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { type AdjustedInstant, after, type Millis } from "../../../protocol/units.ts"
 import { monotonicNow } from "../kernel/clock.ts"
+import type { CertificateExpiry } from "./certificate-expiry.ts"
 import {
   type Connection,
   Dialer,
@@ -102,6 +103,14 @@ export class HttpClient {
     if (opened.kind === "error") return opened.error
     this.#noteAddresses(opened.value.socket)
     return undefined
+  }
+
+  /** Reads the dates of the server's certificates in a handshake of its own. */
+  certificateExpiry(
+    url: URL,
+    signal: AbortSignal,
+  ): Promise<Result<CertificateExpiry | undefined, PostFault>> {
+    return this.#dialer.certificateExpiry(url, signal)
   }
 
   /**

@@ -12,20 +12,16 @@
  * socket. Without that, a cluster whose alarm was lost would not notice silent sites.
  */
 
-import { spawn, spawnSync } from "node:child_process"
 import { randomUUID } from "node:crypto"
-import { copyFileSync, existsSync, mkdirSync, writeFileSync } from "node:fs"
+import { copyFileSync, existsSync, mkdirSync } from "node:fs"
 import { dirname, join } from "node:path"
-import { attempt, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
+import { attempt, err, ok, type Result } from "../../../protocol/result.ts"
 import { lockFileName, takeLock } from "../files/lock.ts"
+import { replaceFileNow } from "../files/replace.ts"
+import { trustedAuthorities } from "../http/system-authorities.ts"
 import { renewRestoreMark } from "./own/restore-mark.ts"
+import { cronInterval, type KeyPair, type Supervision, supervise } from "./supervisor.ts"
 import { findWorkerd } from "./workerd.ts"
-
-/** Both are PEM. */
-export interface KeyPair {
-  readonly chain: string
-  readonly privateKey: string
-}
 
 export interface EmbeddedWitness {
   /** Address and port, for example `127.0.0.1:8787`. */
@@ -34,20 +30,10 @@ export interface EmbeddedWitness {
   /** Secrets and settings under the names that the Worker reads. */
   readonly bindings: Readonly<Record<string, string>>
   /** Without it, the witness serves plain HTTP. */
-  readonly tls?: KeyPair
-}
-
-export interface Supervision {
-  /** From `lockStateDirectory`. workerd inherits it. */
-  readonly lock: number
-  readonly warn: (message: string) => void
-  /** Called once the witness answers. */
-  readonly onReady?: () => void
+  readonly tls?: KeyPair | undefined
 }
 
 export const objectsFolder = "objects"
-/** In ms, as the cron trigger in wrangler.toml. */
-const cronInterval = 60_000
 
 /**
  * As in wrangler.toml. workerd derives the key of the object's storage from the first two, so state
@@ -72,77 +58,57 @@ export function lockStateDirectory(directory: string): Result<number, string> {
 /** Runs until workerd exits and returns its exit status. An error says why it did not start, or crashed. */
 export async function runEmbeddedWitness(
   witness: EmbeddedWitness,
-  { lock, warn, onReady }: Supervision,
+  supervision: Supervision,
 ): Promise<Result<number, string>> {
   const workerd = findWorkerd()
   const bundle = findBundle()
   if (workerd === undefined) return err("workerd is not installed; install the package quorumbeat-witness")
   if (bundle === undefined) return err("witness.js is not next to this program; run `npm run build`")
+  const { warn } = supervision
   const inState = (name: string): string => join(witness.stateDirectory, name)
+  const unwritable = (reason: string): string => `${witness.stateDirectory}: cannot be written: ${reason}`
   const cronSocket = `${workerName}-${randomUUID()}`
-  try {
+  let { bindings } = witness
+  const unprepared = attempt(() => {
     mkdirSync(inState(objectsFolder), { recursive: true, mode: 0o700 })
     copyFileSync(bundle, inState("witness.js"))
-    writeFileSync(inState("authorities.pem"), trustedAuthorities())
     const { restore, isNew } = renewRestoreMark(inState(objectsFolder))
     if (isNew) warn(restoreWarning)
-    const bindings = { ...witness.bindings, ...(restore !== undefined && { RESTORE_ID: restore }) }
-    const configuration = workerdConfiguration(
-      { ...witness, bindings },
+    if (restore !== undefined) bindings = { ...bindings, RESTORE_ID: restore }
+  })
+  if (unprepared !== undefined) return err(unwritable(unprepared))
+  const configure = (tls: KeyPair | undefined): string | undefined => {
+    const text = workerdConfiguration(
+      { ...witness, bindings, tls },
       join(dirname(bundle), "dashboard"),
       cronSocket,
     )
-    writeFileSync(inState("workerd.capnp"), configuration, { mode: 0o600 })
-  } catch (cause) {
-    return err(`${witness.stateDirectory}: cannot be written: ${reasonOf(cause)}`)
-  }
-  const [program, ...words] = endingWithParent([workerd, "serve", "--control-fd=4", inState("workerd.capnp")])
-  const child = spawn(program, words, {
-    stdio: ["ignore", "inherit", "inherit", lock, "pipe"],
-    env: { ...process.env, SSL_CERT_FILE: inState("authorities.pem") },
-  })
-  let cron: NodeJS.Timeout | undefined
-  let reports = ""
-  // workerd writes one line of JSON for each TCP socket that it has opened.
-  child.stdio[4]?.on("data", (chunk) => {
-    reports += chunk
-    if (cron !== undefined || !reports.includes('"socket":"http"')) return
-    cron = setInterval(() => runCron(cronSocket, warn), cronInterval)
-    onReady?.()
-  })
-  const stopSignals: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM"]
-  for (const signal of stopSignals) process.on(signal, () => child.kill(signal))
-  return new Promise<Result<number, string>>((resolve) => {
-    child.on("error", (cause) => resolve(err(`workerd cannot be run: ${cause.message}`)))
-    child.on("exit", (status, signal) => {
-      if (signal === null) resolve(ok(status ?? 1))
-      else resolve(stopSignals.includes(signal) ? ok(0) : err(`workerd was killed by ${signal}`))
+    const options = { mode: 0o600, survives: "nothing" } as const
+    const reason = attempt(() => {
+      // For alert receivers. workerd itself finds the system's CAs only in the paths that Debian uses.
+      replaceFileNow(inState("authorities.pem"), trustedAuthorities().join("\n"), options)
+      replaceFileNow(inState("workerd.capnp"), text, options)
     })
-  }).finally(() => {
-    clearInterval(cron)
-    const reason = attempt(() => renewRestoreMark(inState(objectsFolder)))
-    if (reason !== undefined) warn(`${witness.stateDirectory}: cannot be written: ${reason}`)
-  })
+    return reason && unwritable(reason)
+  }
+  const ended = await supervise(
+    {
+      command: [workerd, "serve", "--control-fd=4", inState("workerd.capnp")],
+      environment: { SSL_CERT_FILE: inState("authorities.pem") },
+      tls: witness.tls,
+      configure,
+      cron: () => runCron(cronSocket, warn),
+    },
+    supervision,
+  )
+  const reason = attempt(() => renewRestoreMark(inState(objectsFolder)))
+  if (reason !== undefined) warn(unwritable(reason))
+  return ended
 }
 
 const restoreWarning =
   "the data was restored or copied, so a cluster gets no vote until all its nodes have confirmed it; " +
   "see `quorumbeat explain restored`"
-
-/** An orphaned workerd would keep the lock, so no supervisor could start the witness again. */
-function endingWithParent(command: readonly [string, ...string[]]): readonly [string, ...string[]] {
-  const options = ["--pdeathsig", "KILL", "--"]
-  // util-linux before 2.33 does not have the option. systemd ends the orphan there.
-  return spawnSync("setpriv", [...options, "true"]).status === 0
-    ? ["setpriv", ...options, ...command]
-    : command
-}
-
-/** For alert receivers. workerd itself finds the system's CAs only in the paths that Debian uses. */
-function trustedAuthorities(): string {
-  const { getCACertificates } = process.getBuiltinModule("node:tls")
-  return [...new Set([...getCACertificates("default"), ...getCACertificates("system")])].join("\n")
-}
 
 function runCron(socket: string, warn: Supervision["warn"]): void {
   const fail = (reason: string): void => warn(`the check for lost alarms failed: ${reason}`)

@@ -1,4 +1,5 @@
 /** One connection of a corosync-qdevice: bytes in, bytes out. `session/` decides what is sent. */
+import type { X509Certificate } from "node:crypto"
 import type { Socket } from "node:net"
 import type { TLSSocket } from "node:tls"
 import { tls } from "../../host/http/node-http.ts"
@@ -50,6 +51,7 @@ const heartbeatsMax = 1.5
 const unsentBytesMax = 65_536
 
 export class Connection {
+  clientCertificate: X509Certificate | undefined
   readonly peer: string
   /** The port of this service that the client connected to. */
   readonly port: number
@@ -149,6 +151,7 @@ export class Connection {
       (secured) => {
         if (isCertificateRequired && !this.#isOfCluster(secured)) return this.close("wrong-certificate")
         this.#socket = secured
+        this.clientCertificate = secured.getPeerX509Certificate()
         this.#handle({ kind: "secured" })
         this.#listen(secured)
       },

@@ -87,7 +87,8 @@ export class LocalNode {
     const device = this.#connection?.device
     const storeFailure = this.#storeFailure
     const sources = device && this.#sourcesOf(device)
-    return { enrolment, node, port: this.#connection?.port, state: this.#voter?.state, sources, storeFailure }
+    const { state, certificateWarning } = this.#voter ?? {}
+    return { enrolment, node, port: this.#connection?.port, state, sources, storeFailure, certificateWarning }
   }
 
   #sourcesOf(device: Device): Sources {

@@ -130,10 +130,14 @@ export function registrationFor(
 function entriesOf(keys: Pick<Enrolment, "secret" | "cluster">, nodes: readonly CorosyncNode[]): object[] {
   return nodes.map(({ id, name }) => ({
     node: id,
-    // An IPv6 address is not a valid name at the witness. Alerts then use the node's id.
-    name: v.is(nameSchema, name) ? name : undefined,
+    name: nameAtWitness(name),
     site,
     public_key: nodeKeyOf(keys, id).publicKey,
     votes: 1,
   }))
+}
+
+/** An IPv6 address is not a valid name at the witness. Alerts then use the node's id. */
+export function nameAtWitness(name: string | undefined): string | undefined {
+  return v.is(nameSchema, name) ? name : undefined
 }

@@ -24,6 +24,8 @@ export interface LocalNodeView {
   readonly sources?: Sources | undefined
   /** The directory, and why it cannot be written. */
   readonly storeFailure?: string | undefined
+  /** Which certificate of the witness expires soon, and when. */
+  readonly certificateWarning?: string | undefined
 }
 
 export interface ClusterView {
@@ -34,6 +36,8 @@ export interface ClusterView {
   readonly ports: readonly number[]
   /** The service has tried to listen on the port of corosync-qnetd, and could not. */
   readonly isStockPortTaken: boolean
+  /** What is wrong with the certificates for the connection of corosync-qdevice. */
+  readonly ownCertificateWarning?: string | undefined
 }
 
 /** The field names are those of the JSON output. */
@@ -111,6 +115,9 @@ const problems = {
   "corosync-not-restarted": "restart Corosync and corosync-qdevice on one node at a time to apply",
   "device-settings-stale": "run `systemctl restart corosync-qdevice` on one node at a time to apply",
   "state-not-stored": "no vote: the service cannot store its state; free some disk space, or repair",
+  "witness-certificate-expiring":
+    "renew it, because nodes get no vote from a witness with an expired certificate",
+  "own-certificate": "corosync-qdevice cannot connect again without valid certificates",
   "nodelist-older":
     "no vote: the witness has a newer nodelist; copy the cluster's corosync.conf to this node, or run " +
     "`quorumbeat qnetd register --url URL --credential-file FILE` if this one is right",
@@ -132,6 +139,8 @@ const mild: ReadonlySet<Problem["kind"]> = new Set([
   "device-settings-stale",
   "no-takeover",
   "nodelist-not-registered",
+  "witness-certificate-expiring",
+  "own-certificate",
 ] as const)
 
 export function reportOf(view: ClusterView, now: Instant): ClusterReport {
@@ -144,6 +153,8 @@ export function reportOf(view: ClusterView, now: Instant): ClusterReport {
     ...[...kinds].map((kind) => [kind, problems[kind]] as const),
     ...view.localNodes.flatMap((localNode) => [...detailedProblems(localNode)]),
   ])
+  if (view.ownCertificateWarning !== undefined)
+    texts.set("own-certificate", `${view.ownCertificateWarning}; ${problems["own-certificate"]}`)
   const nodes = view.localNodes.map((localNode) => nodeReportOf(localNode, now))
   return {
     cluster,
@@ -169,9 +180,14 @@ function* setupProblems(view: ClusterView): Generator<Problem["kind"]> {
   else if (device.witness !== enrolment.witness) yield "other-witness"
 }
 
-/** The texts of these problems end with the settings or the directory concerned. */
+/** The texts of these problems name the settings, the directory or the certificate concerned. */
 function* detailedProblems(view: LocalNodeView): Generator<readonly [Problem["kind"], string]> {
-  const { state, sources, storeFailure } = view
+  const { state, sources, storeFailure, certificateWarning } = view
+  if (certificateWarning !== undefined)
+    yield [
+      "witness-certificate-expiring",
+      `${certificateWarning}; ${problems["witness-certificate-expiring"]}`,
+    ]
   if (storeFailure !== undefined)
     yield ["state-not-stored", `${problems["state-not-stored"]} ${storeFailure}`]
   if (state === undefined || sources === undefined) return

@@ -5,15 +5,16 @@
 import { once } from "node:events"
 import { createServer, type Server, type Socket } from "node:net"
 import type { Log } from "../../host/control/log-writer.ts"
-import type { RightsClock } from "../../host/kernel/clock.ts"
+import { type RightsClock, wallNow } from "../../host/kernel/clock.ts"
 import { messageBytesMax } from "../protocol/answers.ts"
 import { answerQuery, type Listing } from "../session/listing.ts"
 import type { Device } from "../session/session.ts"
-import { type ClosedReason, Connection, type ServerCertificate } from "./connection.ts"
+import { type ClosedReason, Connection } from "./connection.ts"
 import { stockPort } from "./corosync-conf.ts"
 import { CorosyncFiles } from "./corosync-files.ts"
 import type { Enrolment } from "./enrolment.ts"
 import { LocalNode } from "./local-node.ts"
+import type { OwnCertificate } from "./own-certificate.ts"
 import { type ClusterReport, reportOf } from "./report.ts"
 import { RunningCorosync } from "./running-corosync.ts"
 
@@ -24,7 +25,7 @@ export interface ServerOptions {
   /** Also listens on the port of corosync-qnetd, as long as a device may be configured with it. */
   readonly servesStockPort: boolean
   readonly corosyncFiles: readonly string[]
-  readonly certificate: ServerCertificate | undefined
+  readonly certificate: OwnCertificate | undefined
   readonly stateDirectory: string
   readonly authorityFile: string | undefined
   readonly clock: RightsClock
@@ -66,11 +67,20 @@ export class QuorumServer {
     const { enrolments, clock, port, servesStockPort } = this.#options
     const ports = servesStockPort ? [port, stockPort] : [port]
     const views = [...this.#localNodes.values()].map(({ view }) => view)
+    const clients = [...this.#connections].flatMap(({ clientCertificate }) => clientCertificate ?? [])
+    const ownCertificateWarning = this.#options.certificate?.warning(clients, wallNow())
     return enrolments.map((enrolment) => {
       const corosync = this.#files.of(enrolment.corosync_cluster)
       const localNodes = views.filter((localNode) => localNode.enrolment === enrolment)
       return reportOf(
-        { enrolment, corosync, localNodes, ports, isStockPortTaken: this.#isStockPortTaken },
+        {
+          enrolment,
+          corosync,
+          localNodes,
+          ports,
+          isStockPortTaken: this.#isStockPortTaken,
+          ownCertificateWarning,
+        },
         clock.now(),
       )
     })
@@ -86,7 +96,8 @@ export class QuorumServer {
 
   /** The data that corosync-qnetd-tool shows. */
   listing(): Listing {
-    const { host, port, certificate } = this.#options
+    const { host, port } = this.#options
+    const certificate = this.#options.certificate?.current
     return {
       address: `${host}:${port}`,
       tls: certificate === undefined ? "unsupported" : "supported",
@@ -127,6 +138,7 @@ export class QuorumServer {
 
   /** Polls the settings, which can change without a message from corosync-qdevice. */
   async #follow(): Promise<void> {
+    this.#options.certificate?.reload()
     this.#reconsider()
     if (this.#connections.size > 0) {
       await this.#running.read({ mayHaveRestarted: false })
@@ -177,7 +189,8 @@ export class QuorumServer {
   }
 
   async #accept(socket: Socket): Promise<void> {
-    const { enrolments, certificate } = this.#options
+    const { enrolments } = this.#options
+    const certificate = this.#options.certificate?.current
     socket.on("error", () => undefined)
     await this.#running.read({ mayHaveRestarted: true })
     if (this.#isClosed || socket.destroyed) return void socket.destroy()

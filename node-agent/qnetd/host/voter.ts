@@ -13,12 +13,13 @@ import type { Device } from "../session/session.ts"
 import type { Post } from "../vote/posts.ts"
 import { nextDeadline, startVote, step, type VoteEvent, type VoteState } from "../vote/vote.ts"
 import { readAgreement, storeAgreement } from "./agreement.ts"
+import { CertificateAlert } from "./certificate-alert.ts"
 import type { CorosyncConfiguration } from "./corosync-conf.ts"
 import { effectiveSettings, effectiveUnheard, type Sources } from "./effective-settings.ts"
 import { type Enrolment, nodeKeyOf } from "./enrolment.ts"
 import { raiseIncarnation } from "./incarnation.ts"
 import { machineId } from "./machine-id.ts"
-import { registrationFor, rho, site } from "./registration.ts"
+import { nameAtWitness, registrationFor, rho, site } from "./registration.ts"
 
 export interface VoterOptions {
   readonly enrolment: Enrolment
@@ -56,6 +57,7 @@ export class Voter {
   /** How many of `leaps` this start has taken. */
   #leaps = 0
   #isPathBroken = false
+  readonly #certificate = new CertificateAlert()
 
   /** Throws if the new incarnation cannot be stored. */
   constructor(options: VoterOptions) {
@@ -96,6 +98,10 @@ export class Voter {
     return this.#state
   }
 
+  get certificateWarning(): string | undefined {
+    return this.#certificate.warning
+  }
+
   /** Also called when the settings may have changed. */
   reported(device: Device, sources: Sources): void {
     const { members } = device
@@ -127,11 +133,21 @@ export class Voter {
 
   #hear(event: ControlEvent): void {
     if (event.kind === "uplink-checked") return this.#notePath(event.problem !== undefined)
+    if (event.kind === "certificate-checked") return this.#noteCertificate(event.warning)
+    if (event.kind === "witness-replied") this.#certificate.answered(event.post, event.reply)
     if (event.kind !== "witness-replied" && event.kind !== "witness-failed") return
     const isNewest = event.post === this.#state.outstanding?.post
     this.#handle(event)
     if (isNewest && event.kind === "witness-failed" && event.reason === "refused:counter-not-rising")
       this.#leap()
+  }
+
+  /** The next post that is due anyway takes the event along. */
+  #noteCertificate(warning: string | undefined): void {
+    const { node, corosync, changed } = this.#options
+    const name = nameAtWitness(corosync()?.nodes.find(({ id }) => id === node)?.name) ?? String(node)
+    this.#certificate.checked(warning, { node, name, incarnation: this.#state.options.incarnation })
+    changed()
   }
 
   /** Only a change leads to a post, because a path can work while every post is refused. */
@@ -166,7 +182,8 @@ export class Voter {
   #post({ post, summary, proposal, timeout }: Post): void {
     const { enrolment, corosync, clock } = this.#options
     const registration = proposal && registrationFor(enrolment, proposal, corosync()?.nodes)
-    const effect = { post, summary: { ...summary, registration }, timeout: clock.handedOver(timeout) }
+    const events = this.#certificate.eventsFor(post)
+    const effect = { post, summary: { ...summary, events, registration }, timeout: clock.handedOver(timeout) }
     void this.#client.post({ kind: "post-summary", ...effect })
   }
 

@@ -18,21 +18,39 @@ export class Authority {
   readonly #name: string
   #issued = 0
 
-  constructor(directory: string, name = "authority") {
+  constructor(directory: string, name = "authority", { days = 3_650 } = {}) {
     this.#directory = directory
     this.#name = name
     this.file = this.#path("pem")
-    openssl(
-      "req",
-      "-x509",
-      ...newKey,
-      "-subj",
-      `/CN=${name}`,
-      "-keyout",
-      this.#path("key"),
-      "-out",
-      this.file,
+    this.#signItself([...newKey, "-keyout", this.#path("key")], days)
+  }
+
+  /** Replaces its own certificate, and keeps the key. */
+  renew(days: number): void {
+    this.#signItself(["-key", this.#path("key")], days)
+  }
+
+  #signItself(key: readonly string[], days: number): void {
+    openssl("req", "-x509", ...key, "-subj", `/CN=${this.#name}`, "-days", String(days), "-out", this.file)
+  }
+
+  /** Like `issue`, with both dates as times of day in ms. Only `openssl ca` can set them. */
+  issueFor(host: string, { from, to }: { readonly from: number; readonly to: number }): ServerCertificate {
+    const { key } = this.issue(host)
+    const own = (ending: string): string => this.#path(`${this.#issued}.${ending}`)
+    const date = (time: number): string => `${new Date(time).toISOString().slice(0, 19).replace(/\D/g, "")}Z`
+    const files = `database=${own("index")}\nserial=${own("serial")}\nnew_certs_dir=${this.#directory}`
+    writeFileSync(own("index"), "")
+    writeFileSync(
+      own("cnf"),
+      `[ca]\ndefault_ca=own\n[own]\n${files}\npolicy=any\n[any]\ncommonName=supplied\n`,
     )
+    openssl(
+      ...["ca", "-batch", "-notext", "-rand_serial", "-md", "sha256", "-config", own("cnf")],
+      ...["-cert", this.file, "-keyfile", this.#path("key"), "-startdate", date(from), "-enddate", date(to)],
+      ...["-in", own("request"), "-extfile", own("extensions"), "-out", own("pem")],
+    )
+    return { cert: readFileSync(own("pem"), "utf8"), key }
   }
 
   /** For a server that is reached by the name `host`. With -1 `days` it has expired. */

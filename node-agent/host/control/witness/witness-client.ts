@@ -23,6 +23,7 @@ import { type EdgeFault, edgeFault } from "../../../verdict/advice/path-advice.t
 import { readAuthorities } from "../../files/authorities.ts"
 import type { NodeKey } from "../../files/key.ts"
 import { addressFileName } from "../../http/addresses.ts"
+import { mayNeedAuthority } from "../../http/certificate-fault.ts"
 import type { FirstHop, SourceChoice } from "../../http/dialer.ts"
 import type { PostFault } from "../../http/faults.ts"
 import { type HttpAnswer, HttpClient } from "../../http/http-post.ts"
@@ -32,6 +33,7 @@ import { Documents, type ReplyFault } from "../../witness/documents.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEffect, ControlEvent } from "../messages.ts"
 import { AnswerTimes } from "./answer-times.ts"
+import { CertificateWatch } from "./certificate-watch.ts"
 import { PassKeeper } from "./pass.ts"
 import { onDifferentInterfaces } from "./route.ts"
 import { UplinkWatch } from "./uplink-watch.ts"
@@ -53,6 +55,8 @@ export interface WitnessClientOptions {
 
 /** Maximum concurrent posts. One is sent per renewal, and a timeout lasts several renewals. */
 export const postsMax = 8
+/** In ms. */
+const handshakeTimeout = 20_000
 /** A region, a jurisdiction and an airport code take about half of this. */
 const locationCharactersMax = 80
 /** Why a post failed. `refused:<word>` contains the witness's own reason. */
@@ -84,6 +88,9 @@ export class WitnessClient {
   readonly #http: HttpClient
   readonly #pass: PassKeeper
   #watch: UplinkWatch | undefined
+  #certificateWatch: CertificateWatch | undefined
+  /** The content of the CA file, as it was last read. */
+  #authorities: readonly string[]
   readonly #log: Log
   #posts = 0
   /** The last answer came from a Worker at Cloudflare, and not from the edge or through a tunnel. */
@@ -110,8 +117,9 @@ export class WitnessClient {
     this.#log = log
     this.#self = self
     this.#authorityFile = authorityFile
+    this.#authorities = this.#readAuthorities()
     this.#http = new HttpClient({
-      authorities: this.#readAuthorities(),
+      authorities: this.#authorities,
       addressFile: stateDirectory && join(stateDirectory, addressFileName),
     })
     this.#pass = new PassKeeper(stateDirectory)
@@ -151,6 +159,7 @@ export class WitnessClient {
   /** Reports from now on whether the witness can be reached, also while there is nothing to post. */
   watch(): void {
     const url = this.#url
+    this.#watchCertificate(url)
     if (url === undefined) {
       if (this.#unable === "no-key") this.#emit({ kind: "uplink-checked", problem: "no-key" })
       return
@@ -160,11 +169,29 @@ export class WitnessClient {
         const fault = await this.checkPath(timeout)
         if (fault === undefined) this.#noteRoute()
         // The next attempt with a new CA file would be half a minute away.
-        return this.#reloadsAuthority(fault) ? await this.checkPath(timeout) : fault
+        return mayNeedAuthority(fault) && this.#reloadAuthorities() ? await this.checkPath(timeout) : fault
       },
       report: (problem) => this.#emit({ kind: "uplink-checked", problem }),
     })
     this.#watch.start()
+  }
+
+  #watchCertificate(url: URL | undefined): void {
+    const previous = this.#certificateWatch
+    previous?.close()
+    const report = (warning: string | undefined): void => this.#emit({ kind: "certificate-checked", warning })
+    if (url?.protocol !== "https:") {
+      this.#certificateWatch = undefined
+      // A warning about the previous witness ends.
+      if (previous !== undefined) report(undefined)
+      return
+    }
+    const inspect = () => {
+      // A renewed CA certificate must end the warning while the old one is still accepted.
+      this.#reloadAuthorities()
+      return this.#http.certificateExpiry(url, AbortSignal.timeout(handshakeTimeout))
+    }
+    this.#certificateWatch = new CertificateWatch({ inspect, report })
   }
 
   /**
@@ -252,6 +279,7 @@ export class WitnessClient {
 
   close(): void {
     this.#watch?.close()
+    this.#certificateWatch?.close()
     this.#http.close()
   }
 
@@ -285,11 +313,13 @@ export class WitnessClient {
     return []
   }
 
-  /** An operator may have created or replaced the CA file. Returns whether it was read again. */
-  #reloadsAuthority(fault: WitnessFault | undefined): boolean {
-    const file = this.#authorityFile
-    if (fault !== "certificate-unknown-issuer" || file === undefined || !existsSync(file)) return false
-    this.#http.trust({ authorities: this.#readAuthorities() })
+  /** An operator may have created or replaced the CA file. Returns whether it has changed. */
+  #reloadAuthorities(): boolean {
+    const authorities = this.#readAuthorities()
+    // A file that is being replaced must not cost the trust that the node has.
+    if (authorities.length === 0 || authorities.join() === this.#authorities.join()) return false
+    this.#authorities = authorities
+    this.#http.trust({ authorities })
     return true
   }
 
@@ -305,7 +335,7 @@ export class WitnessClient {
     this.#posts += 1
     const answer = await this.#http.ask(question, timeout)
     this.#posts -= 1
-    if (answer.kind === "error") this.#reloadsAuthority(answer.error)
+    if (answer.kind === "error" && mayNeedAuthority(answer.error)) this.#reloadAuthorities()
     return answer
   }
 

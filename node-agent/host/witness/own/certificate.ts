@@ -13,12 +13,14 @@ import {
 } from "node:crypto"
 import { readFileSync } from "node:fs"
 import { isIP } from "node:net"
-import { caught, err, ok, type Result, reasonOf, tryOr } from "../../../../protocol/result.ts"
+import { attempt, caught, err, ok, type Result, reasonOf, tryOr } from "../../../../protocol/result.ts"
 import { type NodeKey, readSecret } from "../../files/key.ts"
 import { removeQuietly, replaceFileNow } from "../../files/replace.ts"
+import { warnedBeforeMs } from "../../http/certificate-expiry.ts"
+import { tls } from "../../http/node-http.ts"
 import { wallNow } from "../../kernel/clock.ts"
 import { isPinned, pinOf } from "../certificate-pin.ts"
-import type { KeyPair } from "../embedded.ts"
+import type { KeyPair } from "../supervisor.ts"
 
 export interface CertificateFiles {
   readonly certificate: string
@@ -33,9 +35,9 @@ export interface Certificate extends KeyPair {
 const validDays = 3_650
 
 export function readCertificate(files: CertificateFiles): Result<Certificate, string> {
-  const key = readSecret(files.certificateKey)
-  if (key.kind === "error") return key
-  const privateKey = tryOr(() => createPrivateKey(key.value), undefined)
+  const secret = readSecret(files.certificateKey)
+  if (secret.kind === "error") return secret
+  const privateKey = tryOr(() => createPrivateKey(secret.value), undefined)
   if (privateKey === undefined)
     return err(`${files.certificateKey}: expected a private key as PEM, without a passphrase`)
   const read = caught(`${files.certificate}: cannot be read`, () => readFileSync(files.certificate, "latin1"))
@@ -46,19 +48,29 @@ export function readCertificate(files: CertificateFiles): Result<Certificate, st
     return err(`${files.certificate}: expected a certificate as PEM (-----BEGIN CERTIFICATE-----)`)
   if (!leaf.checkPrivateKey(privateKey))
     return err(`${files.certificateKey} is not the key of the first certificate in ${files.certificate}`)
-  return ok({ leaf, chain, privateKey: pemOf(privateKey) })
+  const key = pemOf(privateKey)
+  const broken = attempt(() => tls.createSecureContext({ cert: chain, key }))
+  if (broken !== undefined) return err(`${files.certificate}: the chain cannot be used: ${broken}`)
+  return ok({ leaf, chain, privateKey: key })
 }
 
 /** Why a client that knows the certificate's CA would refuse it for `host`. */
 export function faultOf(leaf: X509Certificate, host: string): string | undefined {
   if (leaf.validToDate.getTime() < wallNow()) return `expired on ${leaf.validToDate.toISOString()}`
+  if (leaf.validFromDate.getTime() > wallNow())
+    return `is not valid before ${leaf.validFromDate.toISOString()}`
+  return nameFaultOf(leaf, host)
+}
+
+function nameFaultOf(leaf: X509Certificate, host: string): string | undefined {
   const match = isIP(host) === 0 ? leaf.checkHost(host) : leaf.checkIP(host)
   return match === undefined ? `is not valid for ${host}` : undefined
 }
 
 /**
- * Returns the stored certificate if it is valid for the hosts, and exactly these keys vouch for it. Otherwise
+ * Returns the stored certificate if it is for the hosts, and exactly these keys vouch for it. Otherwise
  * replaces it, with a new private key, because the old one may have leaked together with a retired key.
+ * A certificate that only expires soon is renewed with the same key.
  */
 export function ensurePinnedCertificate(
   files: CertificateFiles,
@@ -66,8 +78,14 @@ export function ensurePinnedCertificate(
   hosts: readonly string[],
 ): Result<Certificate, string> {
   const stored = readCertificate(files)
-  if (stored.kind === "ok" && isCurrent(stored.value.leaf, witnessKeys, hosts)) return stored
-  const issued = issue(files, witnessKeys, hosts)
+  const kept =
+    stored.kind === "ok" && isCurrent(stored.value.leaf, witnessKeys, hosts) ? stored.value : undefined
+  if (kept !== undefined && kept.leaf.validToDate.getTime() - wallNow() > warnedBeforeMs) return stored
+  const privateKey =
+    kept === undefined
+      ? generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey
+      : createPrivateKey(kept.privateKey)
+  const issued = issue(files, privateKey, witnessKeys, hosts)
   return issued.kind === "error" ? issued : readCertificate(files)
 }
 
@@ -75,16 +93,16 @@ function isCurrent(leaf: X509Certificate, keys: readonly NodeKey[], hosts: reado
   return (
     leaf.subjectAltName?.match(/\bURI:/g)?.length === keys.length &&
     keys.every(({ publicKey }) => isPinned(leaf, [publicKey])) &&
-    hosts.every((host) => faultOf(leaf, host) === undefined)
+    hosts.every((host) => nameFaultOf(leaf, host) === undefined)
   )
 }
 
 function issue(
   files: CertificateFiles,
+  privateKey: KeyObject,
   witnessKeys: readonly NodeKey[],
   hosts: readonly string[],
 ): Result<undefined, string> {
-  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" })
   const names = [
     ...new Set(hosts.map((host) => `${isIP(host) === 0 ? "DNS" : "IP"}:${host}`)),
     ...witnessKeys.map((key) => `URI:${pinOf(createPublicKey(privateKey), key.privateKey)}`),

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto"
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import type { NetworkInterfaceInfo } from "node:os"
 import { join } from "node:path"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { createNodeKey, type NodeKey, readNodeKey } from "../../../../node-agent/host/files/key.ts"
 import { isPinned } from "../../../../node-agent/host/witness/certificate-pin.ts"
 import {
@@ -11,9 +11,14 @@ import {
   parseListener,
   parsePublicUrl,
 } from "../../../../node-agent/host/witness/own/address.ts"
-import { ensurePinnedCertificate } from "../../../../node-agent/host/witness/own/certificate.ts"
+import {
+  ensurePinnedCertificate,
+  readCertificate,
+} from "../../../../node-agent/host/witness/own/certificate.ts"
 import { createSecrets, filesIn } from "../../../../node-agent/host/witness/own/directory.ts"
+import { CertificateRenewal } from "../../../../node-agent/host/witness/own/renewal.ts"
 import type { Result } from "../../../../protocol/result.ts"
+import { Authority, type ServerCertificate } from "../../../support/equipment/certificates.ts"
 import { temporaryDirectory } from "../fixtures.ts"
 
 function must<Value>(result: Result<Value, string>): Value {
@@ -64,6 +69,66 @@ describe("the certificate", () => {
     expect(isReplaced([next], [...hosts, "other.example"])).toBe(true)
     writeFileSync(files.certificate, "")
     expect(isReplaced([next])).toBe(true)
+  })
+
+  it("[A16] renews itself two weeks before its end, with the same key", () => {
+    vi.useFakeTimers({ toFake: ["Date"] })
+    onTestFinished(() => void vi.useRealTimers())
+    const files = filesIn(temporaryDirectory())
+    const key = newKey()
+    const first = must(ensurePinnedCertificate(files, [key], hosts))
+    const withDaysLeft = (days: number) => {
+      vi.setSystemTime(first.leaf.validToDate.getTime() - days * 86_400_000)
+      return must(ensurePinnedCertificate(files, [key], hosts))
+    }
+    expect(withDaysLeft(15).chain).toBe(first.chain)
+    const renewed = withDaysLeft(13)
+    expect(renewed.chain).not.toBe(first.chain)
+    expect([renewed.privateKey, isPinned(renewed.leaf, [key.publicKey])]).toEqual([first.privateKey, true])
+  })
+})
+
+describe("[A16] the operator's certificate", () => {
+  function served() {
+    const files = filesIn(temporaryDirectory())
+    const authority = new Authority(temporaryDirectory())
+    const write = ({ cert, key }: ServerCertificate): void => {
+      writeFileSync(files.certificate, cert)
+      writeFileSync(files.certificateKey, key, { mode: 0o600 })
+    }
+    const first = authority.issue("witness.test")
+    write(first)
+    const warnings: string[] = []
+    const load = () => readCertificate(files)
+    const warn = (text: string): void => void warnings.push(text)
+    const renewal = new CertificateRenewal({ first: must(load()), load, host: "witness.test", warn })
+    const checks = (count: number) => Array.from({ length: count }, () => renewal.check()?.chain)
+    return { authority, first, write, warnings, checks }
+  }
+
+  it("is replaced once both files are written", () => {
+    const { authority, first, write, warnings, checks } = served()
+    const next = authority.issue("witness.test")
+    expect(checks(2)).toEqual([undefined, undefined])
+    write({ cert: next.cert, key: first.key })
+    expect(checks(1)).toEqual([undefined])
+    write(next)
+    expect(checks(3)).toEqual([undefined, next.cert, undefined])
+    expect(warnings).toEqual([])
+  })
+
+  it.each<[string, (authority: Authority, first: ServerCertificate) => ServerCertificate]>([
+    ["expected a certificate", (_, first) => ({ ...first, cert: "" })],
+    ["chain cannot be used", (_, first) => ({ ...first, cert: first.cert + first.cert.slice(0, 200) })],
+    ["is not the key", (authority, { key }) => ({ ...authority.issue("witness.test"), key })],
+    ["expired on", (authority) => authority.issueFor("witness.test", { from: 1e12, to: 1.1e12 })],
+    ["not valid before", (authority) => authority.issueFor("witness.test", { from: 4e12, to: 4.1e12 })],
+    ["not valid for witness.test", (authority) => authority.issue("other.test")],
+  ])("stays, with one warning that says %j", (reason, broken) => {
+    const { authority, first, write, warnings, checks } = served()
+    write(broken(authority, first))
+    expect(checks(4).filter((each) => each !== undefined)).toEqual([])
+    expect(warnings).toEqual([expect.stringContaining(reason)])
   })
 })
 
