@@ -1,9 +1,11 @@
 /** The operator's API: alerts, credentials, and the separation of clusters. */
+
 import { evictDurableObject, runDurableObjectAlarm } from "cloudflare:test"
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
 import { wallTime } from "../../protocol/units.ts"
 import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
 import { registryName } from "../../worker/cluster/cluster.ts"
+import { credentialsMax } from "../../worker/cluster/credentials.ts"
 import { apiRoutes } from "../../worker/http/api.ts"
 import { postLimit } from "../../worker/http/rate-limit.ts"
 import { mandate, tag } from "../unit/worker/arbiter/builder.ts"
@@ -225,6 +227,23 @@ describe("[A12] credentials", () => {
     expect(JSON.stringify(await cluster.ask("GET", "/credentials"))).not.toContain("hash")
   })
 
+  it("[A16] that have expired make room for new ones", async () => {
+    const cluster = await created()
+    const first = await credential(cluster, "read", 1)
+    const second = await credential(cluster, "read", 2)
+    for (let count = 2; count < credentialsMax; count += 1) await credential(cluster, "read")
+    await expect(credential(cluster, "read")).rejects.toThrow("limit-reached")
+    for (const day of [1.5, 3]) {
+      vi.setSystemTime(start + day * 86_400_000)
+      await runDurableObjectAlarm(cluster.stub)
+    }
+    await credential(cluster, "read")
+    const listed = JSON.stringify(await cluster.ask("GET", "/credentials"))
+    expect([listed.includes(first.id), listed.includes(second.id)]).toEqual([false, true])
+    await credential(cluster, "read")
+    await expect(credential(cluster, "read")).rejects.toThrow("limit-reached")
+  })
+
   it("[A16] raise an incident before they expire, which ends when they expire or are revoked", async () => {
     const cluster = await created()
     const alarm = async (day: number): Promise<void> => {
@@ -245,10 +264,8 @@ describe("[A12] credentials", () => {
     const ever = await credential(cluster, "admin")
     await alarm(15)
     expect(await incidents()).toEqual([])
-    await alarm(20)
-    expect(await incidents(), "a third of its lifetime is left").toEqual([
-      `credential for-read (${month.id}): open`,
-    ])
+    await alarm(16)
+    expect(await incidents(), "two weeks are left").toEqual([`credential for-read (${month.id}): open`])
     await alarm(21)
     await evictDurableObject(cluster.stub)
     await alarm(30)

@@ -30,10 +30,9 @@ export async function administer(command: AdminCommand, cluster: Administered): 
     case "list-changes":
       return { kind: "ok", body: cluster.changes.page(command) }
     case "create-credential": {
-      if (credentials.list().length >= credentialsMax)
-        return refused("limit-reached", `${credentialsMax} credentials`)
-      const { name, scope, expires_in_days: days } = command.credential
       const now = readClock()
+      if (credentials.isFull(now)) return refused("limit-reached", `${credentialsMax} credentials`)
+      const { name, scope, expires_in_days: days } = command.credential
       const made = await credentials.create({ name, scope, expiresAt: expiryOf(days, now) }, now)
       return { kind: "ok", body: { ...describeCredential(made.credential), credential: made.text } }
     }

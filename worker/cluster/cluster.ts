@@ -146,7 +146,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     const stored = this.#store.known?.configuration
     if (this.#store.isSealed)
       return { kind: "refused", reason: "unavailable", detail: "the cluster has moved" }
-    const uninvited = stored && invitation && this.#credentials.refuseInvitation(invitation)
+    const uninvited = stored && invitation && this.#credentials.refuseInvitation(invitation, readClock())
     if (uninvited !== undefined) return { kind: "refused", reason: uninvited, detail: "" }
     const reason = stored && refuseConfiguration(stored, parsed.value)
     if (reason !== undefined)
@@ -299,7 +299,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   /** Makes an invitation that was issued for this cluster one of its credentials. */
   async admit(invitation: Invitation): Promise<RequestReason | "accepted" | undefined> {
     if (this.#store.known === undefined) return undefined
-    const refused = this.#credentials.refuseInvitation(invitation)
+    const refused = this.#credentials.refuseInvitation(invitation, readClock())
     if (refused === undefined) this.#credentials.acceptInvitation(invitation, readClock())
     await this.#copyAccess("keep")
     return refused ?? "accepted"

@@ -19,6 +19,7 @@ export type Authorization =
   | { readonly kind: "refused" }
 
 const secretBytes = 32
+/** Expired credentials do not count. They stay in the list until their room is needed. */
 export const credentialsMax = 50
 
 export class Credentials {
@@ -37,7 +38,11 @@ export class Credentials {
 
   /** The hashes of the credentials that are valid now. */
   hashes(now: WallTime): readonly string[] {
-    return this.#loaded.filter(({ expiresAt }) => (expiresAt ?? now + 1) > now).map(({ hash }) => hash)
+    return this.#loaded.filter((each) => isValid(each, now)).map(({ hash }) => hash)
+  }
+
+  isFull(now: WallTime): boolean {
+    return this.list().filter((each) => isValid(each, now)).length >= credentialsMax
   }
 
   /** When `reportExpiry` has something to report. */
@@ -65,17 +70,16 @@ export class Credentials {
     const id = toHex(crypto.getRandomValues(new Uint8Array(4)))
     const text = `qb_${id}_${toHex(crypto.getRandomValues(new Uint8Array(secretBytes)))}`
     const credential: Credential = { id, name, scope, hash: await hashOf(text), createdAt: now, expiresAt }
-    this.#store(credential)
-    this.load()
+    this.#add(credential)
     return { credential, text }
   }
 
   /** Why the holder of a claimed invitation may not configure this cluster, which exists. */
-  refuseInvitation({ id, hash, isNamed }: Invitation): RequestReason | undefined {
+  refuseInvitation({ id, hash, isNamed }: Invitation, now: WallTime): RequestReason | undefined {
     if (this.list().some((each) => each.hash === hash)) return undefined
     if (this.#accepted().includes(id)) return "credential-invalid"
     if (!isNamed) return "cluster-exists"
-    return this.list().length >= credentialsMax ? "limit-reached" : undefined
+    return this.isFull(now) ? "limit-reached" : undefined
   }
 
   /** Makes an invitation an admin credential. Its id outlives it, so that a revocation is final. */
@@ -84,8 +88,7 @@ export class Credentials {
     if (accepted.includes(id)) return
     const replace = "INSERT OR REPLACE INTO settings (name, text) VALUES ('invitations', ?)"
     this.#sql.run(replace, JSON.stringify([...accepted, id]))
-    this.#store({ id, name: `invitation-${id}`, scope: "admin", hash, createdAt: now, expiresAt: undefined })
-    this.load()
+    this.#add({ id, name: `invitation-${id}`, scope: "admin", hash, createdAt: now, expiresAt: undefined })
   }
 
   #accepted(): readonly string[] {
@@ -95,9 +98,24 @@ export class Credentials {
 
   /** Removes a credential, in one transaction with the events that it returns. */
   revoke(credential: Credential, now: WallTime): readonly PlacedEvent[] {
-    this.#sql.run("DELETE FROM credentials WHERE id = ?", credential.id)
+    this.#remove(credential)
     this.load()
     return revocationEvents(credential, now)
+  }
+
+  /** Makes room by removing those that expired first. One whose incident is still open has to wait. */
+  #add(credential: Credential): void {
+    this.#store(credential)
+    const all = this.list()
+    const ended = all
+      .filter(({ told }) => told === "ended")
+      .sort((a, b) => (a.expiresAt ?? 0) - (b.expiresAt ?? 0))
+    for (const each of ended.slice(0, Math.max(all.length - credentialsMax, 0))) this.#remove(each)
+    this.load()
+  }
+
+  #remove({ id }: Credential): void {
+    this.#sql.run("DELETE FROM credentials WHERE id = ?", id)
   }
 
   #store(credential: Credential): void {
@@ -108,10 +126,14 @@ export class Credentials {
   async authorize(text: string, now: WallTime): Promise<Authorization> {
     const id = idOf(text)
     const credential = this.list().find((each) => each.id === id)
-    if (credential === undefined || (credential.expiresAt ?? now + 1) <= now) return { kind: "refused" }
+    if (credential === undefined || !isValid(credential, now)) return { kind: "refused" }
     if (!isSameHash(credential.hash, await hashOf(text))) return { kind: "refused" }
     return { kind: "granted", scope: credential.scope, name: credential.name }
   }
+}
+
+function isValid({ expiresAt }: Credential, now: WallTime): boolean {
+  return expiresAt === undefined || expiresAt > now
 }
 
 export function idOf(text: string): string | undefined {

@@ -1,8 +1,8 @@
 /**
  * Reports credentials that are about to expire (SPEC A16), before a client starts failing. Pure. Node keys do
- * not expire, and the witness cannot see other systems' certificates.
+ * not expire, and nodes watch the witness's certificate.
  *
- *   created   -- last third of its life begins, at most two weeks -> expiring   (credential-expiring)
+ *   created   -- two weeks are left, or half of a shorter life ----> expiring   (credential-expiring)
  *   expiring  -- revoked or expired ------------------------------> ended      (credential-ended)
  */
 
@@ -33,7 +33,7 @@ export interface ExpiryReport {
 
 const warnedBeforeMs = 14 * 86_400_000
 /** The warning period is at most the credential's lifetime divided by this. */
-const warnedShare = 3
+const warnedShare = 2
 
 /** The reports that are due at `now`. */
 export function expiryReports(credentials: readonly Credential[], now: WallTime): readonly ExpiryReport[] {
