@@ -1,23 +1,39 @@
 /**
  * `<state dir>/marks.json`: the high-water marks that this node knows (SPEC D6). Nothing waits for a write,
  * and a file that is old, damaged or missing only means lower marks.
+ *
+ * A write costs about 66 kB on ext4, and a busy database has a new mark each second. So a node writes the
+ * progress of a database that it has no replica of only once a minute, as the witness does.
  */
 import { existsSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
+import type { NodeConfig, ServiceConfig } from "../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../protocol/result.ts"
+import { type AdjustedInstant, elapsed, type ServiceName } from "../../protocol/units.ts"
 import type { ServiceMarks } from "../core/step/replica.ts"
 import { replaceFile } from "./files/replace.ts"
 import { digestLine } from "./files/state.ts"
+import { monotonicNow } from "./kernel/clock.ts"
 
 /** Time in ms that a stopping agent waits for a disk that hangs. */
 const finishTimeout = 2_000
+/** In ms, between two writes for databases without a replica on this node. */
+const bystanderInterval = 60_000
+
+/** The node, and where each service may run. */
+interface Place {
+  readonly config: { readonly services: readonly Pick<ServiceConfig, "name" | "nodes">[] }
+  readonly self: Pick<NodeConfig, "id">
+}
 
 export class MarksFile {
   readonly #path: string
   readonly #unusable: (file: string, reason: string) => void
   #waiting: readonly ServiceMarks[] | undefined
   #writing: Promise<void> | undefined
+  #written: { readonly marks: readonly ServiceMarks[]; readonly at: AdjustedInstant } | undefined
+  #hasReplica: (service: ServiceName) => boolean = () => true
   #mayWrite = true
   #problem: string | undefined
   #reported: string | undefined
@@ -42,9 +58,11 @@ export class MarksFile {
   }
 
   /** Only the first write after each `check` begins immediately. */
-  write(marks: readonly ServiceMarks[]): void {
+  write(marks: readonly ServiceMarks[], { config, self }: Place): void {
     this.#waiting = marks
-    if (this.#mayWrite) void this.#flush()
+    this.#hasReplica = (service) =>
+      config.services.some(({ name, nodes }) => name === service && nodes.includes(self.id))
+    if (this.#mayWrite && this.#isDue()) void this.#flush()
   }
 
   /** Call about once a second. Reports a new problem, and retries a failed write. */
@@ -55,8 +73,21 @@ export class MarksFile {
       this.#reported = problem
       this.#unusable(this.#path, problem)
     }
-    void this.#flush()
+    if (this.#isDue()) void this.#flush()
     this.#mayWrite = true
+  }
+
+  /** A mark of a new primary or a new history does not wait either. */
+  #isDue(): boolean {
+    const written = this.#written
+    if (this.#waiting === undefined) return false
+    if (written === undefined || elapsed(written.at, monotonicNow()) >= bystanderInterval) return true
+    return this.#waiting.some(({ highest, own }) => {
+      const before = written.marks.find((each) => each.highest.service === highest.service)
+      if (before === undefined || own !== before.own) return true
+      if (this.#hasReplica(highest.service)) return highest !== before.highest
+      return highest.history !== before.highest.history || highest.epoch !== before.highest.epoch
+    })
   }
 
   async finish(): Promise<void> {
@@ -78,6 +109,7 @@ export class MarksFile {
         survives: "replacement",
       })
       if (this.#waiting === marks) this.#waiting = undefined
+      this.#written = { marks, at: monotonicNow() }
       this.#reported = undefined
     } catch (cause) {
       this.#problem = reasonOf(cause)
