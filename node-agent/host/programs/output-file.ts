@@ -98,7 +98,7 @@ export class OutputFile {
   #open(name: string): number | undefined {
     try {
       createPrivateDirectory(this.#directory)
-      return openSync(join(this.#directory, `${name}.out`), "a+", 0o600)
+      return openSync(outputPath(this.#directory, name), "a+", 0o600)
     } catch (cause) {
       this.#logDiscarded(reasonOf(cause))
       return undefined
@@ -121,4 +121,8 @@ export class OutputFile {
   #logDiscarded(reason: string): void {
     this.#line(`(output will not be logged: ${reason})`)
   }
+}
+
+export function outputPath(directory: string, name: string): string {
+  return join(directory, `${name}.out`)
 }

@@ -14,12 +14,13 @@ import { reasonOf } from "../../../../protocol/result.ts"
 import { elapsed, millis } from "../../../../protocol/units.ts"
 import { checksOn, noRuns, withRun } from "../../../core/step/check.ts"
 import { missingProgram } from "../../../resources/program.ts"
+import { removeQuietly } from "../../files/replace.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import { bootId } from "../../kernel/machine-identity.ts"
 import { endLeftovers, endLeftoversOf } from "../../programs/leftovers.ts"
 import { runOperation } from "../../programs/operation.ts"
 import { statusOf } from "../../programs/outcome.ts"
-import { OutputFile } from "../../programs/output-file.ts"
+import { OutputFile, outputPath } from "../../programs/output-file.ts"
 import type { RunnersOptions } from "../services/runners.ts"
 import { type Account, accountOf } from "./command.ts"
 
@@ -122,6 +123,7 @@ class CheckRunner {
       await sleep(rest, undefined, { signal }).catch(() => undefined)
     }
     file.close()
+    removeQuietly(outputPath(this.#directory, check.name))
   }
 
   /** Returns or throws why the run failed. Undefined if it succeeded. */

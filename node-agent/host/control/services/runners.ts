@@ -27,6 +27,7 @@ import { dependentsFirst, hasActiveDependent } from "./dependents.ts"
 import { Isolation, type IsolationOptions } from "./isolation.ts"
 import { readDefinitions, writeDefinitions } from "./replaced/definitions-file.ts"
 import { OldServices } from "./replaced/old-services.ts"
+import { keepProofsOf } from "./sequence/monitor-proof.ts"
 import { ServiceRunner } from "./service.ts"
 import { removeServiceFiles } from "./service-files.ts"
 
@@ -180,6 +181,7 @@ export class ServiceRunners {
       // A report would let other nodes start a service that is still running here.
       if (this.oldServices.failedStops.length > 0) return
       writeDefinitions(this.#options, "services", config)
+      this.#removeOldProofs()
       await this.#guard(config)
       if (outdated.length === 0 && fresh.length === 0) return
       for (const { name } of outdated) removeServiceFiles(this.#options.runtimeDirectory, name)
@@ -190,6 +192,11 @@ export class ServiceRunners {
       const found = await this.#discoverAll(wanted, [])
       this.#options.emit({ kind: "control-connected", found })
     })
+  }
+
+  #removeOldProofs(): void {
+    const { stateDirectory, node } = this.#options
+    if (stateDirectory !== undefined) keepProofsOf(stateDirectory, viewOf(this.#config, node.id).services)
   }
 
   async shutDown(): Promise<void> {

@@ -63,6 +63,15 @@ test("[CK2] only changes are reported, with the last line of output", async () =
   expect(reported).toEqual(["passes", "exit status 3: no proxy", "passes"])
 })
 
+test("[CK2] a removed check leaves no file", async () => {
+  const { directory, checks, reported } = running("true")
+  const output = join(directory, "checks", "proxy.out")
+  await eventually(() => reported.length === 1)
+  expect(existsSync(output)).toBe(true)
+  checks.configure(clusterConfig())
+  await eventually(() => !existsSync(output))
+})
+
 test("[CK2] a run that hangs is killed with its children before the next one, even if it ignores SIGTERM", async () => {
   const overlap =
     'for pid in $(cat pids); do grep -qs "State:.[RS]" /proc/$pid/status && echo >> overlaps; done'

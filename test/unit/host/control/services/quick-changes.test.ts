@@ -1,5 +1,5 @@
 /** [H21] Live changes that follow each other faster than the control process carries them out. */
-import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs"
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, onTestFinished, test } from "vitest"
 import type { ControlEvent } from "../../../../../node-agent/host/control/messages.ts"
@@ -12,8 +12,8 @@ import { nodeId, serviceName, siteId } from "../../../../../protocol/units.ts"
 import { clusterConfig, eventually, temporaryDirectory } from "../../fixtures.ts"
 
 /** Each of these is `service~resource`. */
-function configWith(resources: readonly string[], more: object = {}) {
-  const programs = { start: ["/bin/true"], stop: ["/bin/true"], monitor: ["/bin/sh", "-c", "exit 7"] }
+function configWith(resources: readonly string[], more: object = {}, monitor = "exit 7") {
+  const programs = { start: ["/bin/true"], stop: ["/bin/true"], monitor: ["/bin/sh", "-c", monitor] }
   const service = resources.map((each) => {
     const [name, resource] = each.split("~")
     return { name, resource: [{ kind: "command", name: resource, ...programs }], ...more }
@@ -41,6 +41,27 @@ test("[H21] leave only the services of the last one", async () => {
   await eventually(() => events.length === 2)
   expect(runners.get(serviceName("gone"))).toBeUndefined()
   expect(outputs()).toEqual(["changed~two.out"])
+})
+
+test("[S35.6] leave only the proofs of the present monitors, and no other file of a removed service", async () => {
+  const { options, events } = optionsOf()
+  const stateDirectory = temporaryDirectory()
+  const folder = join(stateDirectory, "monitors")
+  mkdirSync(folder)
+  for (const name of ["old~one~00000000", "kept~one~00000000"]) writeFileSync(join(folder, name), "")
+  const config = configWith(["kept~one", "gone~one"])
+  const runners = new ServiceRunners({ ...options, stateDirectory, config }, () =>
+    Promise.reject(new Error("no command is expected")),
+  )
+  onTestFinished(() => runners.shutDown())
+  const proofs = (): string => readdirSync(folder).sort().join()
+  await runners.discover([])
+  await eventually(() => /^gone~one~\w+,kept~one~(?!0{8})\w+$/.test(proofs()))
+  const before = proofs()
+  runners.configure(configWith(["kept~one"], {}, "true; exit 7"))
+  await eventually(() => events.some(({ kind }) => kind === "control-connected"))
+  await eventually(() => /^kept~one~\w+$/.test(proofs()) && !before.includes(proofs()))
+  expect(readdirSync(options.runtimeDirectory, { recursive: true }).join()).not.toContain("gone")
 })
 
 test("[H21] leave only the clones of the last one", async () => {
