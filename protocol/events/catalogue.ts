@@ -406,6 +406,10 @@ export const catalogue = catalogueOf({
     advice:
       "Give the node the current ring key, or start the site's other nodes. If they are lost, `quorumbeat witness accept` on this node discards what they decided without it, which can lose acknowledged writes.",
   }),
+  "witness-orders-outdated": happens("warning", "node", "cannot store its standing orders at the witness", {
+    advice:
+      "Upgrade the witness, because release 0.4.0 holds only about 200 orders. Until then, a node that was away may take over without the newest orders.",
+  }),
   "witness-alarm-lost": happens("warning", "witness", "lost its Durable Object alarm and set it again", {
     advice: "No action is needed.",
   }),

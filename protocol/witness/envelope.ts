@@ -18,9 +18,24 @@ export const sealedLists = ["marks", "orders"] as const
 
 export type SealedList = (typeof sealedLists)[number]
 
-/** Bounds of all envelopes of one list together, because each reply has them. */
+/**
+ * Replaces the stored envelopes up to version `base`. The clear `text` is a JSON array. A list that is too
+ * long for one envelope is posted as `parts`, each with some of its elements. A witness of 0.4.0 ignores those.
+ */
+export type PostedList = { readonly base: number } & (
+  | { readonly text: string }
+  | { readonly parts: readonly string[] }
+)
+
+/** Agents of 0.4.0 refuse a reply with a longer envelope, or with more envelopes in a list. */
+export const envelopeCharactersMax = 6_000
 export const listEnvelopesMax = 16
-export const listCharactersMax = 6_000
+export const listPartsMax = 10
+/**
+ * Of all envelopes of one list together, because each reply has them. It is enough for an order on every
+ * subject of the largest cluster, and leaves room in a post.
+ */
+export const listCharactersMax = 40_000
 
 export function formatEnvelope({ label, sealed }: Envelope): string {
   return `qb1.${label}.${sealed}`

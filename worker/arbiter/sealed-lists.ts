@@ -34,7 +34,8 @@ export function withList(
       return before
     const latest = before?.envelopes.at(-1)?.version ?? 0
     const unread = before?.envelopes.filter(({ version }) => version > list.base) ?? []
-    const envelopes = [...unread, { version: latest + 1, text: list.text }]
+    const texts = "parts" in list ? list.parts : [list.text]
+    const envelopes = [...unread, ...texts.map((text, part) => ({ version: latest + 1 + part, text }))]
     const characters = envelopes.reduce((sum, { text }) => sum + text.length, 0)
     const fits = envelopes.length <= listEnvelopesMax && characters <= listCharactersMax
     // A base above the latest version was read from other storage.

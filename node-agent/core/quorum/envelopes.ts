@@ -6,7 +6,9 @@
  */
 import {
   type Envelope,
+  envelopeCharactersMax,
   formatEnvelope,
+  listPartsMax,
   parseEnvelope,
   type SealedList,
   sealedLists,
@@ -19,6 +21,7 @@ import {
   memoBytesMax,
 } from "../../../protocol/witness/lease.ts"
 import type { RegisteredConfiguration, Reply, Summary } from "../../../protocol/witness/summaries.ts"
+import { asciiJson } from "../step/json.ts"
 import type { RingKeyName } from "../step/ring-keys.ts"
 import { isOpenToWitness } from "./sealing.ts"
 import type { QuorumState } from "./state.ts"
@@ -59,9 +62,25 @@ export function sealSummary(node: QuorumState, [key]: EnvelopeKeys, clear: Summa
 
 function sealList(node: QuorumState, key: EnvelopeKey, summary: Summary, name: SealedList): Summary {
   const list = summary[name]
-  if (list === undefined) return summary
-  const text = formatEnvelope({ label: "", sealed: key.seal(listBinding(node, name), list.text) })
-  return { ...summary, [name]: { ...list, text } }
+  if (list === undefined || !("text" in list)) return summary
+  const seal = (clear: string): string =>
+    formatEnvelope({ label: "", sealed: key.seal(listBinding(node, name), clear) })
+  const { base } = list
+  const text = seal(list.text)
+  if (text.length <= envelopeCharactersMax) return { ...summary, [name]: { base, text } }
+  // Only sealing shows how well a part compresses.
+  const elements: readonly unknown[] = JSON.parse(list.text)
+  for (let count = Math.ceil(text.length / envelopeCharactersMax); count <= listPartsMax; count += 1) {
+    const parts = divided(elements, count).map((part) => seal(asciiJson(part)))
+    if (parts.every(({ length }) => length <= envelopeCharactersMax))
+      return { ...summary, [name]: { base, parts } }
+  }
+  return { ...summary, [name]: undefined }
+}
+
+function divided<Element>(elements: readonly Element[], count: number): readonly (readonly Element[])[] {
+  const size = Math.ceil(elements.length / count)
+  return Array.from({ length: count }, (_, part) => elements.slice(part * size, (part + 1) * size))
 }
 
 function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): LeaseClaim {

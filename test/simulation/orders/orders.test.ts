@@ -4,8 +4,11 @@ import { expect, test } from "vitest"
 import { orderLines } from "../../../node-agent/cli/status/orders.ts"
 import { nextOrdersRequest } from "../../../node-agent/core/service/orders/exchange.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
+import type { NodeEffect } from "../../../node-agent/core/step/effects.ts"
+import { type Order, ordersOf } from "../../../node-agent/core/step/orders/list.ts"
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
-import { nodeId } from "../../../protocol/units.ts"
+import type { Host } from "../../../node-agent/simulation/machine.ts"
+import { nodeId, wallTime } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import { accepted, parse, service, witness } from "../../support/config-builder.ts"
 import { calmCluster, change, install } from "../../support/configurations.ts"
@@ -255,3 +258,48 @@ test.each(layouts.flatMap((layout) => seeds.map((seed) => [layout, seed] as cons
     expect(world.violations).toEqual([])
   },
 )
+
+/** Its witness stops storing orders, as one of 0.4.0 does with a long list. */
+class WithFullWitness extends Operated {
+  isFull = false
+
+  protected override effect(host: Host, effect: NodeEffect): void {
+    const isDropped = this.isFull && effect.kind === "post-summary"
+    super.effect(host, isDropped ? { ...effect, summary: { ...effect.summary, orders: undefined } } : effect)
+  }
+}
+
+test("[OR3] a node reports once that the witness keeps an older list", () => {
+  const world = new WithFullWitness(calmConfigOf("1x2")).up()
+  const reports = () => world.core(1).recent.filter(({ kind }) => kind === "witness-orders-outdated")
+  world.give(1, stop)
+  world.run(5_000)
+  expect(reports()).toEqual([])
+  world.isFull = true
+  world.give(1, start)
+  // A node that depends on the witness's vote posts every few seconds.
+  world.powerOff(2)
+  world.run(30_000)
+  expect(reports()).toHaveLength(1)
+})
+
+test("[OR2] [OR3] a cancellation in a long list reaches a returning node through the witness alone", () => {
+  const world = up("2x1")
+  world.give(1, stop)
+  world.run(2_000)
+  world.powerOff(2)
+  const stamp = { number: 5, version: 1, by: "", at: wallTime(5) }
+  const cancelled = Array.from(
+    { length: 100 },
+    (_, index): Order => ({ kind: "maintenance", subject: `other-${index}`, value: "", ...stamp }),
+  )
+  const { durable } = world.core(1)
+  const orders = [...ordersOf({ durable }), ...cancelled]
+  Object.assign(world.core(1), { durable: { ...durable, state: { ...durable.state, orders } } })
+  world.give(1, start)
+  world.run(2_000)
+  world.powerOff(1)
+  world.start(2)
+  expect(world.runs(120_000)).toBe(true)
+  expect(listed(world, 2)).toEqual([])
+})

@@ -1,7 +1,7 @@
 /** High-water marks at the witness (SPEC W29). It cannot open them, so any text will do. */
 import { evictDurableObject } from "cloudflare:test"
 import { afterEach, beforeEach, expect, it, vi } from "vitest"
-import { listCharactersMax } from "../../../protocol/witness/envelope.ts"
+import { envelopeCharactersMax, listCharactersMax, listPartsMax } from "../../../protocol/witness/envelope.ts"
 import { readRecord } from "../stored.ts"
 import { endClusters, type TestCluster } from "../witness-client.ts"
 import { healthyCluster, minute } from "./visitors.ts"
@@ -46,8 +46,21 @@ it("[W29] a post replaces only the marks that its sender has read", async () => 
 
 it("[W29] marks that are too long are dropped, and the post is answered", async () => {
   await post(0, "first")
-  expect(await post(0, "x".repeat(listCharactersMax))).toEqual(["first"])
-  expect(await post(1, "x".repeat(listCharactersMax + 1))).toEqual(["first"])
+  expect(await post(1, "x".repeat(envelopeCharactersMax + 1))).toEqual(["first"])
+})
+
+it("[W29] the parts of a long list are stored together, or not at all", async () => {
+  const full = Array.from({ length: listPartsMax }, (_, part) =>
+    String(part).repeat(listCharactersMax / listPartsMax),
+  )
+  const stored = async (base: number, parts: readonly string[]) =>
+    (await cluster.node(1).post([], { orders: { base, parts } })).orders?.map((each) => each.text)
+  expect(await stored(0, ["first"])).toEqual(["first"])
+  expect(await stored(0, full), "no room beside a list that its sender has not read").toEqual(["first"])
+  expect(await stored(1, [...full, "one too many"])).toEqual(["first"])
+  expect(await stored(1, [])).toEqual(["first"])
+  expect(await stored(1, full)).toEqual(full)
+  expect(await stored(1 + listPartsMax, ["merged"])).toEqual(["merged"])
 })
 
 it("[OR3] orders are written at once, and apart from the marks", async () => {

@@ -13,14 +13,17 @@ import { type SiteMessage, sendSiteMessage } from "../../link/site-messages.ts"
 import { ringVersion } from "../../ring/token.ts"
 import { keeping } from "../../step/derived.ts"
 import { asciiJson } from "../../step/json.ts"
+import { report } from "../../step/notices.ts"
 import { newestOrders, type Order, ordersDigest, ordersOf } from "../../step/orders/list.ts"
 import {
   hasUnreadOrders,
   type OrdersSummary,
   type PeerOrders,
   updateOrders,
+  withoutUnstored,
 } from "../../step/orders/state.ts"
 import { log, nameOf, withEntry, withoutEntry } from "../../step/step.ts"
+import { isCoordinator } from "../../ticket/reports/sites.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { learnOrders } from "./learning.ts"
 
@@ -190,27 +193,48 @@ export function requestOrders(step: ServiceStep): void {
 }
 
 /** A node has sealed these orders, so they are valid even if the witness is not trusted. */
-export function noteWitnessOrders(step: ServiceStep, { orders: envelopes = [] }: Reply): void {
+export function noteWitnessOrders(step: ServiceStep, { orders: envelopes = [], shedding }: Reply): void {
   const { node } = step
   const before = node.orders.atWitness
   const digest = ordersDigest(newestOrders(ordersIn(envelopes.filter(({ isStale }) => !isStale))))
   const base = envelopes.at(-1)?.version ?? 0
-  if (before?.digest === digest && before.base === base) return
-  updateOrders(node, { atWitness: { digest, base, isRead: envelopes.every(({ text }) => text !== "") } })
+  if (before?.digest === digest && before.base === base) {
+    // A witness without any list may be older than 0.4.0 (SPEC OR7), and a lack of quota has its own alert.
+    if (base > 0 && shedding !== "reserve") noteUnstored(step)
+    return
+  }
+  const isRead = envelopes.every(({ text }) => text !== "")
+  updateOrders(node, { atWitness: { digest, base, isRead }, ...withoutUnstored(node) })
   learnOrders(step, ordersIn(envelopes))
+}
+
+/** The first reply may belong to a post from before the order, and one post may have had no room for it. */
+const unstoredRepliesMax = 3
+
+/** Reports once for each list that the witness keeps an older one. */
+function noteUnstored(step: ServiceStep): void {
+  const { node } = step
+  const { unstoredReplies = 0 } = node.orders
+  if (unstoredReplies === unstoredRepliesMax || !isCoordinator(node) || !offersOrders(node)) return
+  updateOrders(node, { unstoredReplies: unstoredReplies + 1 })
+  if (unstoredReplies + 1 === unstoredRepliesMax)
+    report(step, "witness-orders-outdated", node.self.name, `the list has ${ordersOf(node).length} orders`)
 }
 
 function ordersIn(envelopes: NonNullable<Reply["orders"]>): readonly Order[] {
   return envelopes.flatMap(({ text }) => (text === "" ? [] : JSON.parse(text)))
 }
 
-/** Each post offers the orders until a reply shows them. Only a holder replaces what it cannot open. */
 export function ordersToPost(node: ServiceState): Pick<Summary, "orders"> {
+  if (!offersOrders(node)) return {}
+  return { orders: { base: node.orders.atWitness?.base ?? 0, text: asciiJson(ordersOf(node)) } }
+}
+
+/** Each post offers the orders until a reply shows them. Only a holder replaces what it cannot open. */
+function offersOrders(node: ServiceState): boolean {
   const { digest, atWitness } = node.orders
+  if (!hasUnreadOrders(node)) return digest !== "" && digest !== atWitness?.digest
   const holds =
     node.sites.size === 0 || [...node.tickets.values()].some(({ gainedAt }) => gainedAt !== undefined)
-  const isDue = hasUnreadOrders(node)
-    ? holds && node.view?.wasQuorate
-    : digest !== "" && digest !== atWitness?.digest
-  return isDue ? { orders: { base: atWitness?.base ?? 0, text: asciiJson(ordersOf(node)) } } : {}
+  return holds && node.view?.wasQuorate === true
 }

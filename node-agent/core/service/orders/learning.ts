@@ -23,7 +23,7 @@ import {
   ordersDigest,
   ordersOf,
 } from "../../step/orders/list.ts"
-import { updateOrders } from "../../step/orders/state.ts"
+import { updateOrders, withoutUnstored } from "../../step/orders/state.ts"
 import { persist } from "../../step/step.ts"
 import { isCoordinator } from "../../ticket/reports/sites.ts"
 import type { RemoteSite } from "../../ticket/state.ts"
@@ -36,7 +36,7 @@ export function learnOrders(step: ServiceStep, learnt: readonly Order[]): void {
   const orders = newestOrders([...ordersOf(node), ...learnt].map((each) => endedIfObsolete(node, each)))
   const digest = ordersDigest(orders)
   if (digest === node.orders.digest || !node.orders.isKept) return
-  updateOrders(node, { digest, write: persist(step, { orders }), nextRequest: now })
+  updateOrders(node, { digest, write: persist(step, { orders }), nextRequest: now, ...withoutUnstored(node) })
   agreeOn(node, node.ordered)
   if (isCoordinator(node) && node.orders.atWitness?.digest !== digest) postSoon(node)
 }

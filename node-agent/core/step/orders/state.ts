@@ -32,6 +32,8 @@ export interface OrdersState {
   readonly nextRequest: Instant
   /** From the last reply: the digest of the witness's orders, and the version of its newest envelope. */
   readonly atWitness: { readonly digest: string; readonly base: number; readonly isRead: boolean } | undefined
+  /** How many replies in a row have shown that the witness does not store this node's current list. */
+  readonly unstoredReplies?: number | undefined
 }
 
 export function startOrders(stored: readonly Order[] | undefined, now: Instant): OrdersState {
@@ -47,6 +49,11 @@ export function startOrders(stored: readonly Order[] | undefined, now: Instant):
 
 export function updateOrders(node: StepState, change: Partial<OrdersState>): void {
   node.orders = { ...node.orders, ...change }
+}
+
+/** The change that restarts the count of `unstoredReplies`, because one of the two lists has changed. */
+export function withoutUnstored({ orders }: StepState): Partial<OrdersState> {
+  return orders.unstoredReplies === undefined ? {} : { unstoredReplies: undefined }
 }
 
 /** Whether a member or a voter has orders that this node is still fetching. */

@@ -5,6 +5,7 @@ import { linksOf } from "../../../../protocol/configuration/spare-links.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
 import type { WallTime } from "../../../../protocol/units.ts"
 import { ringKey } from "../../../../protocol/units.ts"
+import { sealedLists } from "../../../../protocol/witness/envelope.ts"
 import type { ReportedOverview } from "../../../../protocol/witness/reported-overview.ts"
 import { encodeSummary, postBytesMax, type Summary } from "../../../../protocol/witness/summaries.ts"
 import { overviewToReport } from "../../../verdict/overview/reported.ts"
@@ -22,7 +23,8 @@ const fits = (summary: Summary): boolean => Buffer.byteLength(encodeSummary(summ
 
 /** What leaves the node of a summary of the core (SPEC W27). After a change, it gains the outline. */
 export function disclosed(summary: Summary, config: ClusterConfig): Summary {
-  const posted = { ...summary, events: summary.events.map((event) => redactedEvent(event, config)) }
+  const events = summary.events.map((event) => redactedEvent(event, config))
+  const posted = withFittingLists({ ...summary, events })
   // Both are repeated until the witness has answered.
   const isNew =
     summary.registration !== undefined || summary.events.some(({ kind }) => kind === "configuration-active")
@@ -30,6 +32,16 @@ export function disclosed(summary: Summary, config: ClusterConfig): Summary {
   if (text === undefined) return posted
   const whole = { ...posted, outline: { checksum: config.checksum, text } }
   return fits(whole) ? whole : posted
+}
+
+/** A post has its document in base64, with a header and a signature. */
+const signedBytesMax = (postBytesMax * 3) / 4 - 1_000
+
+/** A long list must not cost the claims of a post. The next post offers it again (SPEC W29). */
+function withFittingLists(summary: Summary): Summary {
+  const hasParts = sealedLists.some((name) => "parts" in (summary[name] ?? {}))
+  if (!hasParts || Buffer.byteLength(encodeSummary(summary)) <= signedBytesMax) return summary
+  return { ...summary, marks: undefined, orders: undefined }
 }
 
 export function withVerdict(

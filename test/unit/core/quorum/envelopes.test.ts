@@ -1,5 +1,5 @@
 /** Envelopes with the agent's real cryptography, and the floor for memos that do not open. */
-import { randomBytes } from "node:crypto"
+import { randomBytes, randomInt } from "node:crypto"
 import { expect, test } from "vitest"
 import {
   openReply,
@@ -8,12 +8,15 @@ import {
 } from "../../../../node-agent/core/quorum/envelopes.ts"
 import { isMemoMissing, olderAgents } from "../../../../node-agent/core/quorum/sealing.ts"
 import { encodeMessage, parseMessage, piecesOf } from "../../../../node-agent/core/replicated/messages.ts"
+import { disclosed } from "../../../../node-agent/host/control/witness/with-verdict.ts"
 import { envelopeKeys } from "../../../../node-agent/host/envelope-keys.ts"
+import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { documentCharactersMax } from "../../../../protocol/frames/frame.ts"
 import { incarnation, nodeId } from "../../../../protocol/units.ts"
-import { relayedCharactersMax } from "../../../../protocol/witness/envelope.ts"
+import { envelopeCharactersMax, relayedCharactersMax } from "../../../../protocol/witness/envelope.ts"
 import { memoBytesMax } from "../../../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../../../protocol/witness/summaries.ts"
+import { withList } from "../../../../worker/arbiter/sealed-lists.ts"
 import { configOf } from "../../../support/layouts.ts"
 import { startedNode } from "../node-builder.ts"
 
@@ -108,4 +111,56 @@ test("[VL4] the witness can store a sealed memo only if the ring can order it", 
   expect(sent.claims.map(({ memo }) => memo.text.length <= memoBytesMax)).toEqual([true, false])
   for (const piece of piecesOf("memo", `5 ${largest}`))
     expect(parseMessage(encodeMessage(piece)).kind).toBe("ok")
+})
+
+/** An order on every subject of the largest cluster, with long names and times that are years apart. */
+function largestList() {
+  const names = (count: number) =>
+    Array.from({ length: count }, () => randomBytes(24).toString("base64url").slice(1))
+  const services = names(bounds.services)
+  const sites = names(bounds.sites)
+  const users = names(8)
+  const subjects = [
+    ...["maintenance", "mode", "wanted"].flatMap((kind) => services.map((subject) => ({ kind, subject }))),
+    ...sites.map((site) => ({ kind: "maintenance", subject: "", site })),
+    ...services.flatMap((subject) => sites.map((site) => ({ kind: "preferred", subject, site }))),
+    ...Array.from({ length: bounds.nodes }, () => ({
+      kind: "standby",
+      subject: String(randomInt(bounds.nodeId)),
+    })),
+    ...names(64).map((subject) => ({ kind: "wanted", subject, until: randomInt(1_000) })),
+  ]
+  return subjects.map((subject) => {
+    const at = 1.8e12 + randomInt(3e11)
+    const value = String(randomInt(bounds.nodeId))
+    return {
+      ...subject,
+      value,
+      number: at,
+      version: randomInt(1_000),
+      by: users[randomInt(users.length)],
+      at,
+    }
+  })
+}
+
+function postedLargest() {
+  const orders = largestList()
+  const clear = { site: "a", claims: [], events: [], orders: { base: 0, text: JSON.stringify(orders) } }
+  return { orders, summary: sealSummary(node, keys, clear as unknown as Summary) }
+}
+
+test("[OR3] the witness holds an order on every subject of the largest cluster", () => {
+  const { orders, summary } = postedLargest()
+  const arbitration = { answers: [], inadmissible: [undefined] }
+  const { envelopes = [] } = withList(undefined, [disclosed(summary, config)], arbitration, 0, "orders") ?? {}
+  expect(Math.max(...envelopes.map(({ text }) => text.length))).toBeLessThanOrEqual(envelopeCharactersMax)
+  const reply = openReply(node, keys, { leases: [], answers: [], orders: envelopes } as unknown as Reply)
+  expect(reply.orders?.flatMap(({ text }) => JSON.parse(text))).toEqual(orders)
+})
+
+test("[W29] a long list waits if the claims need the room in a post", () => {
+  const claims = [...sealed.claims, ...sealed.claims, ...sealed.claims]
+  const summary = { ...postedLargest().summary, claims } as unknown as Summary
+  expect(disclosed(summary, config)).toEqual({ ...summary, orders: undefined })
 })
