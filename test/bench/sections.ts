@@ -1,5 +1,6 @@
 /** The sections of `npm run bench`. */
 import { clients } from "./clients.ts"
+import { writes } from "./disks/writes.ts"
 import { bursts } from "./failover/bursts.ts"
 import { controlKill } from "./failover/control-kill.ts"
 import { pairBursts } from "./failover/pair-bursts.ts"
@@ -51,4 +52,5 @@ export const sections: readonly Section[] = [
   ...ringSections,
   lossy,
   largestFile,
+  writes,
 ]

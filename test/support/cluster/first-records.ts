@@ -16,7 +16,7 @@ export async function writeFirstRecords(configFile: string, nodes: readonly NewN
   for (const { name, stateDirectory } of nodes) {
     const self = config.nodes.find((node) => node.name === name)
     if (self === undefined) throw new Error(`no node ${name}`)
-    mkdirSync(stateDirectory, { mode: 0o700 })
+    mkdirSync(stateDirectory, { recursive: true, mode: 0o700 })
     await replaceState(stateDirectory, freshState(config, self, wallTime(0)))
   }
 }

@@ -31,7 +31,7 @@ export interface DatabasePlan {
   /** Keys of `[timings]`. With several sites, the default is that of a new cluster. */
   readonly timings?: Readonly<Record<string, number>>
   /** More keys of `[[service]]`, for example `{ other_sites: "in-sync" }`. */
-  readonly serviceKeys?: Readonly<Record<string, string | number>>
+  readonly serviceKeys?: ServicePlan["keys"]
   /** Size of a WAL segment. Each promotion starts a new one. */
   readonly segmentMegabytes?: number
 }
