@@ -76,9 +76,9 @@ async function logged(pattern: RegExp): Promise<void> {
 
 async function alertIs(isOpen: boolean): Promise<void> {
   await waitFor({ what: `the alert is open: ${isOpen}`, limit, interval: 3_000 }, async () => {
-    const { incidents } = JSON.parse(await trusting("alerts", "--json"))
-    const isOfA1 = (each: object): boolean =>
-      /witness-certificate-expiring.*node a1/.test(JSON.stringify(each))
+    const { incidents } = JSON.parse(await trusting("alerts", "list", "--json"))
+    const isOfA1 = ({ kind, subject }: Readonly<Record<string, string>>): boolean =>
+      kind === "witness-certificate-expiring" && subject === "node a1"
     return incidents.some(isOfA1) === isOpen || undefined
   })
 }

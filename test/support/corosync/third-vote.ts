@@ -36,7 +36,10 @@ const witnessPort = 8787
 const httpsProxy = join(import.meta.dirname, "../pages/https-proxy.ts")
 
 /** `quorumbeat qnetd` on each node, set up by the commands of the manual, and a witness behind HTTPS. */
-export function witnessVote(program: string): ThirdVote {
+export function witnessVote(
+  program: string,
+  validity?: { readonly from: number; readonly to: number },
+): ThirdVote {
   const quorumbeat = (...parameters: readonly string[]) => [process.execPath, program, ...parameters]
   const startServer = async (machines: CorosyncMachines): Promise<void> => {
     const files = ["--key", machines.file("witness.key"), "--credential-file", machines.file("credential")]
@@ -51,7 +54,8 @@ export function witnessVote(program: string): ThirdVote {
       await run(quorumbeat("keygen", "--witness", machines.file("witness.key")))
       await run(quorumbeat("keygen", "--credential", machines.file("credential")))
       const authority = new Authority(machines.plan.directory)
-      const { cert, key } = authority.issue(witnessName)
+      const { cert, key } =
+        validity === undefined ? authority.issue(witnessName) : authority.issueFor(witnessName, validity)
       writeFileSync(machines.file("https.pem"), cert)
       writeFileSync(machines.file("https.key"), key, { mode: 0o400 })
       const proxy = [httpsProxy, machines.file("https.pem"), machines.file("https.key"), String(witnessPort)]
