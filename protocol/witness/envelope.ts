@@ -20,7 +20,8 @@ export type SealedList = (typeof sealedLists)[number]
 
 /**
  * Replaces the stored envelopes up to version `base`. The clear `text` is a JSON array. A list that is too
- * long for one envelope is posted as `parts`, each with some of its elements. A witness of 0.4.0 ignores those.
+ * long for one envelope is posted as `parts`, each with some of its elements. A witness of 0.4.0 ignores
+ * those.
  */
 export type PostedList = { readonly base: number } & (
   | { readonly text: string }
