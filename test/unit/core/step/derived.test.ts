@@ -2,7 +2,7 @@
  * Derived values are kept until a part of the state is replaced or an instant is reached. Work that is due at
  * that instant is not late because of it.
  */
-import { describe, expect, test } from "vitest"
+import { describe, expect, test, vi } from "vitest"
 import { coordinate, nextCoordination } from "../../../../node-agent/core/coordinator.ts"
 import type { View } from "../../../../node-agent/core/quorum/state.ts"
 import type { ServiceRecord } from "../../../../node-agent/core/replicated/state.ts"
@@ -150,4 +150,21 @@ describe("[Q5] on time, although no part was replaced since the last run", () =>
     expect(assignedAt(4999)).toContain("assign")
     expect(assignedAt(5000)).not.toContain("assign")
   })
+})
+
+test("a health sample does not make the coordinator place its services again", () => {
+  const config = configOf("1x3")
+  const node = nodeInView({ ...config, services: [...config.services] }, [1, 2, 3])
+  const passes = vi.spyOn(node.config.services, "map")
+  const passesAfter = (change: Partial<TestNode["health"]>): number => {
+    node.health = { ...node.health, ...change }
+    node.peers = new Map(node.peers)
+    passes.mockClear()
+    coordinate(stepAt(node, 1100))
+    return passes.mock.calls.length
+  }
+  // The first steps assign the service.
+  for (let step = 0; step < 3; step += 1) passesAfter({})
+  expect(passesAfter({ cpuLoadPercent: 77 })).toBe(0)
+  expect(passesAfter({ disk: "failing" })).toBeGreaterThan(0)
 })
