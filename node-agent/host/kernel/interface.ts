@@ -157,14 +157,22 @@ export function hostPrefix(address: string): number {
  */
 export function holdersOf(native: Native, text: string): readonly Holder[] {
   const { address, device } = unzoned(text)
-  const wanted = addressBytes(address)
-  return addressEntries(native).flatMap(({ bytes, index, prefix, origin, hasRoute }) => {
-    if (!sameBytes(bytes, wanted)) return []
+  const holders: Holder[] = []
+  for (const { index, prefix, origin, hasRoute } of entriesOf(addressList(native), address)) {
     const on = findInterface(native, index)
-    return on === undefined || (device !== undefined && on.name !== device)
-      ? []
-      : [{ on, prefix, origin, hasRoute }]
-  })
+    if (on !== undefined && (device === undefined || on.name === device))
+      holders.push({ on, prefix, origin, hasRoute })
+  }
+  return holders
+}
+
+function entriesOf({ entries, byAddress }: AddressList, address: string): readonly AddressEntry[] {
+  const known = byAddress.get(address)
+  if (known !== undefined) return known
+  const wanted = addressBytes(address)
+  const found = entries.filter(({ bytes }) => sameBytes(bytes, wanted))
+  byAddress.set(address, found)
+  return found
 }
 
 /** The interfaces where an agent added the address. Throws `NativeFailure`. */
@@ -205,9 +213,28 @@ export interface AddressEntry {
 
 /** All addresses of all interfaces. Throws `NativeFailure`. */
 export function addressEntries(native: Native): readonly AddressEntry[] {
+  return addressList(native).entries
+}
+
+interface AddressList {
+  /** The kernel's answer. */
+  readonly bytes: Buffer
+  readonly entries: readonly AddressEntry[]
+  /** The entries of the addresses that were looked up. */
+  readonly byAddress: Map<string, readonly AddressEntry[]>
+}
+
+let lastList: AddressList | undefined
+
+/** The kernel is asked every time, but the same answer is not parsed and searched again. */
+function addressList(native: Native): AddressList {
   return readOnce("addresses", () => {
     const question = netlinkMessage(getAddress, requestFlag | dumpFlags, [new Uint8Array(addressHeader)])
-    return askRoute(native, question).map(addressEntryIn)
+    const messages = askRoute(native, question)
+    const bytes = Buffer.concat(messages)
+    if (!lastList?.bytes.equals(bytes))
+      lastList = { bytes, entries: messages.map(addressEntryIn), byAddress: new Map() }
+    return lastList
   })
 }
 

@@ -14,7 +14,7 @@ import { isRenewed } from "../../host/files/lease.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import { findInterface, interfaceOfNetwork, type NetworkInterface } from "../../host/kernel/interface.ts"
 import { loadNative, type Native } from "../../host/kernel/native.ts"
-import { readingOnce, readOnceInThisTurn } from "../../host/kernel/readings.ts"
+import { readingOnce, readOnce, readOnceInThisTurn } from "../../host/kernel/readings.ts"
 import { NotBegun } from "../../host/programs/outcome.ts"
 import type { DriverContext, Right } from "../context.ts"
 import { type Finding, failureOf, type Resource } from "../resource.ts"
@@ -158,7 +158,8 @@ export class IpResource implements Resource {
   }
 
   #captured(library: Native, on: NetworkInterface): Obstacle | undefined {
-    return capturedRoute(library, on, this.config, this.#context.clusterHosts?.() ?? [])
+    const hosts = readOnce("cluster hosts", () => this.#context.clusterHosts?.() ?? [])
+    return capturedRoute(library, on, this.config, hosts)
   }
 
   /** A verb is cancelled by its signal, and by any later stop. */

@@ -26,10 +26,28 @@ export function capturedRoute(
   hosts: readonly ClusterHost[],
 ): Obstacle | undefined {
   if (on.isLoopback || isLinkLocal(address)) return undefined
-  const own = addressBytes(address)
-  const captured = hosts.find(({ host, from }) => {
+  const network = addressBytes(address).map(
+    (byte, index) => byte & (0xff00 >> Math.min(Math.max(prefix - 8 * index, 0), 8)),
+  )
+  // The virtual IPs of a node are usually in one network.
+  const question = `captured by ${network.join()}/${prefix} on ${on.index}`
+  const captured = readOnce(question, () => capturedHost(native, on, { network, prefix }, hosts))
+  if (captured === undefined) return undefined
+  return {
+    cause: "captures-route",
+    detail: `${address}/${prefix} on ${on.name} cuts off ${captured.name} (${captured.host})`,
+  }
+}
+
+function capturedHost(
+  native: Native,
+  on: NetworkInterface,
+  { network, prefix }: { readonly network: Uint8Array; readonly prefix: number },
+  hosts: readonly ClusterHost[],
+): ClusterHost | undefined {
+  return hosts.find(({ host, from }) => {
     const bytes = addressBytes(host)
-    if (bytes.length !== own.length || !samePrefix(bytes, own, prefix)) return false
+    if (bytes.length !== network.length || !samePrefix(bytes, network, prefix)) return false
     const source = from === undefined ? undefined : addressBytes(from)
     const route = routeTo(native, bytes, { from: source?.length === bytes.length ? source : undefined })
     if (route === undefined || !route.isInMainTable) return false
@@ -37,11 +55,6 @@ export function capturedRoute(
       return !ownNetworks(native, on).some((each) => samePrefix(each.bytes, bytes, each.prefix))
     return route.prefix < prefix && (route.gateway !== undefined || route.index !== on.index)
   })
-  if (captured === undefined) return undefined
-  return {
-    cause: "captures-route",
-    detail: `${address}/${prefix} on ${on.name} cuts off ${captured.name} (${captured.host})`,
-  }
 }
 
 /** What decides whether `rp_filter` passes the packets that clients send to an IPv4 address. */
