@@ -5,13 +5,14 @@
  * not act. The second line is the activation epoch. The deadline is absolute, so a delayed write grants
  * nothing.
  *
- * The file is replaced by rename, never changed in place. The token passes all members twice and then rests
+ * The file is always replaced by rename. The token passes all members twice and then rests
  * until the next heartbeat. Each pass renews the rights, but the first of the two extends them only by the
  * time between the passes. Skipping such small extensions halves the cost.
  *
- * If the directory is in memory, as /run is, a write is four non-blocking system calls and is done
- * immediately. Other file systems may wait for their journal, so the write happens outside the loop: one at a
- * time per service, followed by the newest of those requested in the meantime.
+ * If the directory is in memory, as /run is, a write is a few non-blocking system calls and is done
+ * immediately, and a renewal reuses an earlier file (`leases/recycled-file.ts`). Other file systems may wait
+ * for their journal, so the write happens outside the loop: one at a time per service, followed by the newest
+ * of those requested in the meantime.
  *
  * If its file cannot be written, a service loses its right even though the node still holds it (SPEC H20).
  * `LeaseFiles` therefore reports when write failures start and stop, even while no service is running.
@@ -34,7 +35,9 @@ import {
   type ServiceName,
 } from "../../../protocol/units.ts"
 import { monotonicNow, nanosecondsOf } from "../kernel/clock.ts"
+import type { Native } from "../kernel/native.ts"
 import { readOptional } from "../kernel/optional-files.ts"
+import { type LeaseLines, RecycledFile } from "./leases/recycled-file.ts"
 import { removeQuietly, replaceFile, replaceFileNow } from "./replace.ts"
 
 export interface Lease {
@@ -142,6 +145,10 @@ export interface LeaseFilesOptions {
   readonly directory: string
   /** The services that may run on this node. Their files are closed. */
   readonly services: readonly ServiceName[]
+  /** Without it, each renewal creates a file. */
+  readonly native?: Native | undefined
+  /** Whether the file is the service's only fence. Such a file is never reused, so it never changes. */
+  readonly isFence?: (service: ServiceName) => boolean
   /**
    * Called with the reason when an unwritable file denies, or would deny, a service its right, and with
    * `undefined` when all files are writable again.
@@ -185,7 +192,10 @@ export class LeaseFiles {
   }
 
   #fileOf(service: ServiceName): LeaseFile {
-    return new LeaseFile(leaseFilePath(this.#options.directory, service), this.#isInMemory)
+    const { directory, native, isFence } = this.#options
+    const path = leaseFilePath(directory, service)
+    const recycled = native && new RecycledFile(native, path, replacement.mode)
+    return new LeaseFile(path, this.#isInMemory, { recycled, isFence: () => isFence?.(service) === true })
   }
 
   /** A service that may not run on this node has no file, which means that it may not act. */
@@ -218,9 +228,15 @@ export class LeaseFiles {
   }
 }
 
+interface Recycling {
+  readonly recycled: RecycledFile | undefined
+  readonly isFence: () => boolean
+}
+
 class LeaseFile {
   readonly #path: string
   readonly #isInMemory: boolean
+  readonly #recycling: Recycling
   #ordered: Lease = closed
   /** The content that a service would read. A missing file has no deadline. */
   #content: Lease = closed
@@ -230,8 +246,9 @@ class LeaseFile {
   #begun = monotonicNow()
   #isWriting = false
 
-  constructor(path: string, isInMemory: boolean) {
+  constructor(path: string, isInMemory: boolean, recycling: Recycling) {
     this.#path = path
+    this.#recycling = recycling
     this.#isInMemory = isInMemory
   }
 
@@ -268,6 +285,14 @@ class LeaseFile {
 
   #writeNow(): void {
     const lease = this.#ordered
+    const { recycled, isFence } = this.#recycling
+    const isRenewal = lease.deadline !== undefined && this.#content.deadline !== undefined
+    if (isRenewal && !isFence() && recycled?.renew(linesOf(lease))) this.#done(lease)
+    else this.#replaceNow(lease)
+  }
+
+  #replaceNow(lease: Lease): void {
+    this.#recycling.recycled?.release()
     this.#begun = monotonicNow()
     const replace = (): void =>
       lease === removed
@@ -350,6 +375,10 @@ const closed: Lease = { epoch: "0", deadline: undefined }
 const removed: Lease = { ...closed }
 
 function leaseText(lease: Lease): string {
-  const deadline = lease.deadline === undefined ? 0n : nanosecondsOf(lease.deadline)
-  return `${deadline}\n${lease.epoch}\n`
+  const { deadline, epoch } = linesOf(lease)
+  return `${deadline}\n${epoch}\n`
+}
+
+function linesOf({ deadline, epoch }: Lease): LeaseLines {
+  return { deadline: deadline === undefined ? "0" : String(nanosecondsOf(deadline)), epoch }
 }

@@ -73,6 +73,8 @@ const pauseMax = 1
 /** Readings of both clocks. The raw one was read between the two readings of the adjusted one. */
 type Readings = BothClocks & { readonly adjustedAfter: AdjustedInstant }
 
+export type Handover = Pick<RightsClock, "handedOver">
+
 export class RightsClock {
   /** `monotonic` if the C library cannot be called, so rights are measured on the adjusted clock. */
   readonly source: "raw" | "monotonic"
@@ -98,6 +100,21 @@ export class RightsClock {
   /** Converts a deadline for a reader of the adjusted clock. */
   handedOver(deadline: Instant): AdjustedInstant {
     return this.source === "raw" ? handedOver(deadline, this.#read()) : adjustedInstant(deadline)
+  }
+
+  /**
+   * Converts the deadlines of one step with the same readings, so that equal deadlines stay equal and the
+   * gate can renew them together. Older readings only make a result earlier (SPEC Q6.2).
+   */
+  forOneStep(): Handover {
+    if (this.source !== "raw") return this
+    let readings: BothClocks | undefined
+    return {
+      handedOver: (deadline) => {
+        readings ??= this.#read()
+        return handedOver(deadline, readings)
+      },
+    }
   }
 
   /**
@@ -146,7 +163,7 @@ export function rawClock(native: Native | undefined): (() => Instant) | undefine
 export type HostEffect = NodeEffect<AdjustedInstant>
 
 /** Converts the deadline of an effect, if it has one, to the adjusted clock. */
-export function forOthers(effect: NodeEffect, clock: RightsClock): HostEffect {
+export function forOthers(effect: NodeEffect, clock: Handover): HostEffect {
   switch (effect.kind) {
     case "permit-fence":
     case "write-lease": {

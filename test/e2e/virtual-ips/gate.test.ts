@@ -213,6 +213,70 @@ describe("the gate", () => {
     expect(answers(virtualIp)).toBe(false)
   })
 
+  describe("a lease that services share", () => {
+    const passing = () => [...open(), answersArp(virtualIp)]
+    const elementsIn = (set: string) =>
+      network.run("near", "nft", ["list", "set", "inet", "quorumbeat", set]).match(/expires/g)?.length ?? 0
+    async function sharingGate(lease: number, mode: "owned" | "unowned" = "owned"): Promise<DrivenGate> {
+      const driver = gateOf(mode)
+      await ready(driver, mode === "owned")
+      await driver.says(`lease ${lease}`)
+      await driver.says("together")
+      return driver
+    }
+
+    it("[G2] opens only them, and not a service that has given it up", async () => {
+      const driver = await sharingGate(70_000)
+      await driver.says("others 50000")
+      expect(passing()).toEqual([false, false, false])
+      await driver.says("open 55000")
+      expect([elementsIn("leases"), elementsIn("sharing")]).toEqual([1, 3])
+      expect(passing()).toEqual([true, true, true])
+      await driver.says(`configure ${floating6} / ${virtualIp}`)
+      expect(passing()).toEqual([false, true, false])
+      await driver.says(`configure ${floating6} ${virtualIp}`)
+      await driver.says("close")
+      await driver.says("others 60000")
+      expect(passing()).toEqual([false, false, false])
+    })
+
+    it.each(["others 4400", "SIGKILL", "SIGSTOP"] as const)(
+      "[G2] keeps an address open until its own deadline, after %s",
+      async (next) => {
+        const driver = await sharingGate(5_000)
+        const client = await Client.beside()
+        const end = endIn(await driver.says("open 2000"))
+        client.ask()
+        if (next === "others 4400") await driver.says(next)
+        else driver.child.kill(next)
+        const last = await client.lastAnswered(end)
+        expect(last).toBeLessThan(end)
+        expect(last).toBeGreaterThan(end - 1_000)
+        expect(passing()).toEqual([false, false, false])
+      },
+    )
+
+    it("[G3] opens nothing if its renewal reaches the kernel too late", async () => {
+      const driver = await sharingGate(70_000)
+      await driver.says("back 60000")
+      expect([elementsIn("leases"), elementsIn("sharing")]).toEqual([1, 3])
+      expect(passing()).toEqual([false, false, false])
+    })
+
+    it("[G5] can be saved and loaded by `nft`, also after the lease got longer", async () => {
+      const driver = await sharingGate(10_000, "unowned")
+      await driver.says("open 8000")
+      await driver.says("lease 70000")
+      await driver.says("open 60000")
+      const saved = network.run("near", "nft", ["list", "ruleset"])
+      await driver.end()
+      network.run("near", "nft", ["-f", "-"], `flush ruleset\n${saved}`)
+      expect(elementsIn("sharing")).toBe(3)
+      await ready(gateOf())
+      expect(passing()).toEqual([false, false, false])
+    })
+  })
+
   it("[G3] real time set back by more than the lease closes it until the next renewal", async () => {
     const driver = gateOf()
     await ready(driver)

@@ -48,7 +48,7 @@ it("[G2] 32 services with a virtual IP each lose no lease with the profile `ener
     },
   )
   await waitFor({ what: "all services have a lease", limit: 60_000, interval: pace }, () => {
-    const leases = stage.network.run("a1", "nft", ["list", "set", "inet", "quorumbeat", "leases"])
+    const leases = stage.network.run("a1", "nft", ["list", "set", "inet", "quorumbeat", "sharing"])
     return leases.match(/expires/g)?.length === addresses.length || undefined
   })
   for (const address of addresses)

@@ -14,6 +14,7 @@ import { chain, type Table, types } from "./messages.ts"
 const names = [
   ...(["renew", "revoke", "probe", "replica", "closed", "primary"] as const),
   ...(["drain4", "drain6", "admit4", "admit6", "quiet4", "quiet6"] as const),
+  ...(["share", "detach"] as const),
 ]
 export type CommandName = (typeof names)[number]
 const nameLength = 4

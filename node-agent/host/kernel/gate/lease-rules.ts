@@ -4,6 +4,8 @@
  * - its slot in the set `leases`, with the remainder of the lease as the timeout;
  * - its slot and the present *bucket* of wall-clock time in the set `buckets`. A renewal names only buckets
  *   that end before the deadline, so a renewal that arrives late opens nothing beyond it.
+ *
+ * A service is also open while its slot is in the set `sharing`, and the shared slot has these two elements.
  */
 import { gateBucketBits, gateBuckets, gateTimeoutStep, gateTimeouts } from "../../../../protocol/handover.ts"
 import { type AdjustedInstant, elapsed, type Millis, type WallTime } from "../../../../protocol/units.ts"
@@ -83,9 +85,26 @@ export function leaseCommand(name: "renew" | "revoke", renewal: Renewal): Uint8A
   return command(name, operands)
 }
 
+/** Slots in one command. More do not fit into the 255 bytes that older kernels read of a packet. */
+const slotsPerCommand = 48
+const slotLength = 4
+
+/** These slots follow the shared one, for one lease at most. */
+export function shareCommands(slots: readonly number[]): readonly Uint8Array[] {
+  const commands: Uint8Array[] = []
+  for (let from = 0; from < slots.length; from += slotsPerCommand) {
+    const operands = Int32Array.from(slots.slice(from, from + slotsPerCommand))
+    commands.push(command("share", new Uint8Array(operands.buffer)))
+  }
+  return commands
+}
+
+export const detachCommand = (slot: number): Uint8Array => command("detach", int32(slot))
+
 /** `nft` prints keys and masks as dates. With this bit, they are dates that it reads in any time zone. */
 const dateBit = 62
 const slotBits = 12
+export const slotMax = 2 ** slotBits - 1
 
 /** The low bits of a bucket's start are zero. They hold the slot, and the length of the bucket. */
 function writeKey(bytes: Buffer, at: number, time: number, slot: number, bits: number): void {
@@ -95,20 +114,37 @@ function writeKey(bytes: Buffer, at: number, time: number, slot: number, bits: n
 
 export const slotChain = (slot: number): string => `lease-${slot}`
 
-/** The chain of a slot. It accepts while the lease is valid. */
-export function slotRules(table: Table, slot: number, { lease }: Scale): nft.Encoded {
+/** The chain of a slot. It accepts while its own lease is valid, or the lease of the slot that it shares. */
+export function slotRules(
+  table: Table,
+  { slot, shared }: { readonly slot: number; readonly shared: number },
+  scale: Scale,
+): nft.Encoded {
+  return chain(table, slotChain(slot), [
+    nft.rule(hasLease(slot, scale), nft.accept),
+    nft.rule(isListed(slot, "sharing"), hasLease(shared, scale), nft.accept),
+  ])
+}
+
+function hasLease(slot: number, { lease }: Scale): nft.Encoded {
   const bits = gateBucketBits(lease)
   const [mask, key] = [Buffer.alloc(keyLength), Buffer.alloc(keyLength)]
   mask.writeBigUInt64LE(2n ** BigInt(dateBit) - 2n ** BigInt(bits))
   writeKey(key, 0, 0, slot, bits)
-  // `nft` has no syntax for looking up a constant, so the rule masks the whole mark away.
-  const hasLease = nft.rule(nft.meta("mark"), nft.bitwise(int32(0), int32(slot)), nft.isIn("leases"))
-  const hasBucket = nft.rule(nft.meta("time"), nft.bitwise(mask, key), nft.isIn("buckets"))
-  return chain(table, slotChain(slot), [nft.rule(hasLease, hasBucket, nft.accept)])
+  return nft.rule(isListed(slot, "leases"), nft.meta("time"), nft.bitwise(mask, key), nft.isIn("buckets"))
+}
+
+/** `nft` has no syntax for looking up a constant, so the rule masks the whole mark away. */
+function isListed(slot: number, set: string): nft.Encoded {
+  return nft.rule(nft.meta("mark"), nft.bitwise(int32(0), int32(slot)), nft.isIn(set))
 }
 
 export function leaseSets(table: Table): nft.Encoded {
-  return [dynamicSet(table, "leases", types.mark), dynamicSet(table, "buckets", types.time)]
+  return [
+    dynamicSet(table, "leases", types.mark),
+    dynamicSet(table, "buckets", types.time),
+    dynamicSet(table, "sharing", types.mark),
+  ]
 }
 
 /**
@@ -141,11 +177,20 @@ export function renewalChains(table: Table, scale: Scale): nft.Encoded {
       nft.changeSet("update", "leases", ms),
       nft.drop,
     )
+  const longest = gateTimeouts * gateTimeoutStep(scale.lease)
+  const listed = (index: number) => operand(table, slotLength * index, slotLength)
+  const share = (index: number) =>
+    nft.rule(
+      nft.rule(listed(index), nft.changeSet("add", "sharing", listedTimeout)),
+      nft.rule(listed(index), nft.changeSet("update", "sharing", longest)),
+    )
   return [
-    ...chain(table, "renew", [
-      ...forBuckets("update", gateTimeouts * gateTimeoutStep(scale.lease)),
-      ...timeoutsOf(scale).map(renew),
+    ...chain(table, "renew", [...forBuckets("update", longest), ...timeoutsOf(scale).map(renew)]),
+    ...chain(table, "share", [
+      ...Array.from({ length: slotsPerCommand }, (_, index) => share(index)),
+      nft.drop,
     ]),
+    ...chain(table, "detach", [nft.rule(listed(0), nft.changeSet("delete", "sharing")), nft.drop]),
     ...chain(table, "revoke", [
       nft.rule(slot, nft.changeSet("delete", "leases")),
       ...forBuckets("delete"),
@@ -155,5 +200,7 @@ export function renewalChains(table: Table, scale: Scale): nft.Encoded {
 }
 
 export function leaseCommands(table: Table): readonly nft.Encoded[] {
-  return (["renew", "revoke"] as const).map((name) => onCommand(table, name, nft.jump(name)))
+  return (["renew", "share", "revoke", "detach"] as const).map((name) =>
+    onCommand(table, name, nft.jump(name)),
+  )
 }

@@ -6,14 +6,14 @@
  */
 import { addressBytes } from "../../../../protocol/configuration/address.ts"
 import { attempt } from "../../../../protocol/result.ts"
-import type { AdjustedInstant, ServiceName } from "../../../../protocol/units.ts"
+import type { ServiceName } from "../../../../protocol/units.ts"
 import { type Native, NativeFailure } from "../native.ts"
 import { NetlinkSocket, netlinkNetfilter } from "../netlink.ts"
 import { byVersion } from "./address-rules.ts"
 import { type CommandSender, command } from "./commands.ts"
 import type { PortUse } from "./database-rules.ts"
 import type { Encoded } from "./expressions.ts"
-import { type ClockReading, leaseCommand, type Renewal, renewalOf, type Scale } from "./lease-rules.ts"
+import { type ClockReading, renewalOf, type Scale } from "./lease-rules.ts"
 import { addTable, batch, removeTable, tableFlags } from "./messages.ts"
 import { portChains, portKey } from "./port-rules.ts"
 import {
@@ -25,9 +25,9 @@ import {
   leftTable,
   listRules,
   startingTables,
-  testSlot,
 } from "./rules.ts"
 import { selfTest } from "./self-test.ts"
+import { Slots } from "./slots.ts"
 import type { SwitchoverOrder } from "./switchover.ts"
 import { exists, fingerprintOf, generationOf } from "./tables.ts"
 
@@ -49,13 +49,6 @@ export interface LoadOptions {
   readonly withTimeout: boolean
 }
 
-interface Slot {
-  readonly number: number
-  hasArp: boolean
-  /** The last renewal, unless it has been revoked. */
-  sent?: { readonly renewal: Renewal; readonly deadline: AdjustedInstant } | undefined
-}
-
 /** The errors with which kernels reject an unknown table flag. Linux up to 5.11 returns EINVAL. */
 const unknownFlags: readonly string[] = ["EINVAL", "ENOTSUP", "EOPNOTSUPP"]
 
@@ -64,7 +57,6 @@ const otherTables = [leftTable, ...startingTables]
 export class LoadedGate {
   readonly #options: LoadOptions
   readonly #socket: NetlinkSocket
-  readonly #slots = new Map<ServiceName, Slot>()
   #scale: Scale
   /** False if the kernel rejects the chains for `port` resources. Nothing else needs them. */
   readonly #hasPortChains: boolean
@@ -74,6 +66,10 @@ export class LoadedGate {
   #verified: number | undefined
   /** No other process can change the tables. */
   readonly isOwned: boolean
+  readonly slots = new Slots({
+    renewalOf: (slot, deadline) => renewalOf(slot, deadline, this.#options.read(), this.#scale),
+    send: (to, bytes) => this.#send(to, bytes),
+  })
 
   /** Replaces the starting tables (SPEC G4.1), which stay if anything fails. */
   constructor(options: LoadOptions) {
@@ -124,25 +120,12 @@ export class LoadedGate {
   #listed({ gated, leased }: Lists): Encoded {
     if (!this.#hasPortChains && gated.servicePorts.length > 0)
       throw new Error("the kernel rejects the rules for ports")
-    for (const service of this.#slots.keys()) {
-      if (leased.has(service)) continue
-      this.revoke(service)
-      this.#slots.delete(service)
-    }
+    this.slots.keepOnly(leased)
     const bySlot = [...leased].map(([service, opened]) => {
-      const slot = this.#slots.get(service) ?? { number: this.#freeSlot(), hasArp: false }
-      slot.hasArp ||= byVersion(opened.addresses).ipv4.length > 0
-      this.#slots.set(service, slot)
-      return [slot.number, opened] as const
+      const hasArp = byVersion(opened.addresses).ipv4.length > 0
+      return [this.slots.assign(service, { hasArp }), opened] as const
     })
     return listRules(gated, new Map(bySlot), this.#scale)
-  }
-
-  #freeSlot(): number {
-    const used = new Set([...this.#slots.values()].map(({ number }) => number))
-    let number = testSlot + 1
-    while (used.has(number)) number += 1
-    return number
   }
 
   /** Another program's change just before this one is found here, and one just after it by the self-test. */
@@ -181,23 +164,6 @@ export class LoadedGate {
     if (differs() && differs()) throw new Error("another program has changed the gate's tables")
   }
 
-  renew(service: ServiceName, deadline: AdjustedInstant): void {
-    const slot = this.#slots.get(service)
-    if (slot === undefined) return
-    const renewal = renewalOf(slot.number, deadline, this.#options.read(), this.#scale)
-    if (renewal !== undefined) {
-      this.#send(slot, leaseCommand("renew", renewal))
-      slot.sent = { renewal, deadline }
-    } else if (slot.sent !== undefined && deadline < slot.sent.deadline) this.revoke(service)
-  }
-
-  revoke(service: ServiceName): void {
-    const slot = this.#slots.get(service)
-    if (slot?.sent === undefined) return
-    this.#send(slot, leaseCommand("revoke", slot.sent.renewal))
-    slot.sent = undefined
-  }
-
   setUse(port: number, use: PortUse): void {
     this.#options.sender.send(command(use, portKey(port)))
   }
@@ -211,7 +177,7 @@ export class LoadedGate {
       attempt(() => this.#options.sender.sendFrom("::1", command(`${order}6`, addressBytes(each))))
   }
 
-  #send({ hasArp }: Pick<Slot, "hasArp">, bytes: Uint8Array): void {
+  #send({ hasArp }: { readonly hasArp: boolean }, bytes: Uint8Array): void {
     this.#options.sender.send(bytes)
     if (hasArp) this.#options.sender.sendArp(bytes)
   }

@@ -14,14 +14,16 @@ import type { NetlinkSocket } from "../netlink.ts"
 import { type CommandSender, command } from "./commands.ts"
 import {
   type ClockReading,
+  detachCommand,
   leaseCommand,
   marginTicks,
   type Renewal,
   renewalOf,
   type Scale,
+  shareCommands,
   shortestTimeout,
 } from "./lease-rules.ts"
-import { gateTables, testAddresses, testSlot } from "./rules.ts"
+import { gateTables, sharedTestSlot, testAddresses, testSlot } from "./rules.ts"
 import { keysOf } from "./tables.ts"
 
 export interface SelfTestOptions {
@@ -81,10 +83,15 @@ function sendProbes(options: SelfTestOptions, round: number): readonly Probe[] {
     assert(made !== undefined, "a whole lease opens the gate")
     return made
   }
-  const order = (name: "renew" | "revoke", what: Renewal) => {
-    sender.send(leaseCommand(name, what))
-    if (protocols.includes("ARP")) sender.sendArp(leaseCommand(name, what))
+  const toTables = (bytes: Uint8Array) => {
+    sender.send(bytes)
+    if (protocols.includes("ARP")) sender.sendArp(bytes)
   }
+  const order = (name: "renew" | "revoke", what: Renewal) => toTables(leaseCommand(name, what))
+  const share = () => {
+    for (const bytes of shareCommands([testSlot])) toTables(bytes)
+  }
+  const shared = (): Renewal => ({ ...renewal(), slot: sharedTestSlot })
   probe("dropped", "without a lease")
   order("renew", renewal(length))
   probe("dropped", "after a late renewal")
@@ -96,10 +103,19 @@ function sendProbes(options: SelfTestOptions, round: number): readonly Probe[] {
   order("renew", renewal())
   order("revoke", renewal())
   probe("dropped", "after the lease was given up")
-  // This comes last, so that its arrival shows that the kernel has handled the other frames.
   order("renew", renewal())
   probe("passes", "during a lease")
   order("revoke", renewal())
+  share()
+  probe("dropped", "without a shared lease")
+  order("renew", shared())
+  toTables(detachCommand(testSlot))
+  probe("dropped", "after a shared lease was given up")
+  // This comes last, so that its arrival shows that the kernel has handled the other frames.
+  share()
+  probe("passes", "during a shared lease")
+  toTables(detachCommand(testSlot))
+  order("revoke", shared())
   return probes
 }
 

@@ -36,8 +36,8 @@ export async function snapshotOf(agent: Agent, machines: Namespaces): Promise<Sn
 function filesIn(directory: string): readonly string[] {
   const names = readdirSync(directory, { recursive: true, encoding: "utf8" })
   return names.sort().flatMap((name) => {
-    // Being replaced, or a directory, which is created when it is first needed.
-    if (name.endsWith(".new")) return []
+    // Being replaced or recycled, or a directory, which is created when it is first needed.
+    if (name.endsWith(".new") || /^\..*\.lease$/.test(name)) return []
     const stat = statSync(join(directory, name))
     if (stat.isDirectory()) return []
     const lease = name.endsWith(".lease") ? readFileSync(join(directory, name), "utf8") : undefined
@@ -55,7 +55,10 @@ function openFilesOf(pid: number, directory: string): readonly string[] {
 /** Tables, chains, rules and sets. Slots are numbered as services come, so only their state counts. */
 function rulesIn(json: string): readonly string[] {
   const { nftables }: { nftables: readonly { set?: { name: string; elem?: unknown } }[] } = JSON.parse(json)
-  const leases = JSON.stringify(nftables.find(({ set }) => set?.name === "leases")?.set?.elem ?? [])
+  const slotSets = ["leases", "sharing"]
+  const leases = JSON.stringify(
+    nftables.filter(({ set }) => slotSets.includes(set?.name ?? "")).map(({ set }) => set?.elem),
+  )
   const stable = (key: string, value: unknown): unknown => {
     if (["handle", "packets", "bytes"].includes(key)) return undefined
     const slot = key === "target" ? /^lease-(\d+)$/.exec(String(value))?.[1] : undefined
@@ -66,7 +69,8 @@ function rulesIn(json: string): readonly string[] {
   return (
     nftables
       .filter(
-        ({ set }) => !["leases", "buckets", "passed", "quiet4", "quiet6", "quoted"].includes(set?.name ?? ""),
+        ({ set }) =>
+          ![...slotSets, "buckets", "passed", "quiet4", "quiet6", "quoted"].includes(set?.name ?? ""),
       )
       .map((each) => JSON.stringify(each, stable).replaceAll(/["\\]/g, ""))
       // The chain of slot 1, the self-test's, stands for all of them.

@@ -66,6 +66,16 @@ describe("[Q6] services, the gate and the control process", () => {
     expect(forOthers(fence, clock)).toBe(fence)
   })
 
+  it("get equal deadlines for equal rights in one step, and never later ones than a new reading gives", () => {
+    const machine = new Machine()
+    const deadline = instant(machine.raw + 400)
+    const step = machine.clock.forOneStep()
+    const first = step.handedOver(deadline)
+    machine.pass(5, 1)
+    expect(step.handedOver(deadline)).toBe(first)
+    expect(elapsed(first, machine.clock.forOneStep().handedOver(deadline))).toBeGreaterThan(0)
+  })
+
   it("get an earlier deadline, never a later one, if the process is paused between the two readings", () => {
     const machine = new Machine()
     machine.pause = 150
