@@ -1,4 +1,4 @@
-/** The peers, and the links to them and to other sites, as `quorumbeat status` shows them. Decides nothing. */
+/** The peers, the links to them and the other sites, as `quorumbeat status` shows them. Decides nothing. */
 import { formatLink, linksOf } from "../../protocol/configuration/spare-links.ts"
 import type { LinkState } from "../../protocol/frames/frame.ts"
 import type { HealthEntry } from "../../protocol/frames/health.ts"
