@@ -63,6 +63,12 @@ export function nextFailureOf(
   }
 }
 
+/** A restart is survived, so a short lease changes neither the outcome nor the exit status. */
+export function withLeaseWarning(next: NextFailure, { configuration }: NodeStatus): NextFailure {
+  const { lease_warning: warning } = configuration
+  return warning === undefined ? next : { ...next, details: [...next.details, `warning: ${warning}`] }
+}
+
 function oldTimingsLines({ configuration: { old_timings: old } }: NodeStatus): readonly string[] {
   if (old === undefined) return []
   const end =

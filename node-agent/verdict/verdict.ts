@@ -15,7 +15,7 @@ import { faultsIn } from "./faults.ts"
 import { type ClusterFinding, problemOf } from "./findings.ts"
 import { withForceAdvice } from "./forced.ts"
 import { doubtBetweenSites, withLinkDoubts } from "./links.ts"
-import { nextFailureOf, unknownBecause } from "./next-failure.ts"
+import { nextFailureOf, unknownBecause, withLeaseWarning } from "./next-failure.ts"
 import { adviceForFlaws } from "./services/copies.ts"
 import { siteLossProblems } from "./site-loss.ts"
 import { threatsIn } from "./threats.ts"
@@ -129,7 +129,8 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
       ...found,
       next_failure: unknownBecause(`the forced quorum depends on ${status.forced?.node}`),
     }
-  return { kind, state, ...found, next_failure: withLinkDoubts(nextFailureOf(status, found), answer) }
+  const next = withLinkDoubts(nextFailureOf(status, found), answer)
+  return { kind, state, ...found, next_failure: withLeaseWarning(next, status) }
 }
 
 const removedAdvice = remedy`This node was probably removed. Run ${command("quorumbeat status")} on a node that runs the services. If that does not list this node, uninstall Quorumbeat here.`

@@ -4,9 +4,7 @@ import { linksMax } from "../frames/frame.ts"
 export const bounds = {
   /** Two full sites, or fifteen of four. */
   nodes: 64,
-  /**
-   * One pass visits every node of a site. Thirty hops of a third of a millisecond fit the default `pass_ms`.
-   */
+  /** One pass visits every node of a site, so the lease has to grow with their number (SPEC T21). */
   nodesPerSite: 30,
   /**
    * Each site has a memo of up to 16 KB in the one row in which the witness keeps all leases of a cluster.

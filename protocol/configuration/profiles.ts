@@ -61,7 +61,7 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
     retransmit: millis(50),
     misses: 3,
     lease: millis(400),
-    /** Thirty nodes at a third of a millisecond a hop. */
+    /** Accepted for thirty nodes (SPEC T17). More than eight need a longer lease (T21). */
     pass: millis(10),
     /**
      * The worst lateness measured with SCHED_FIFO under full load was 29 ms. Without SCHED_FIFO, unused
@@ -80,7 +80,7 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
     retransmit: millis(30),
     misses: 3,
     lease: millis(180),
-    /** Fifteen nodes at a third of a millisecond a hop (SPEC T17). */
+    /** Accepted for fifteen nodes (SPEC T17). */
     pass: millis(5),
     /**
      * Measured with SCHED_FIFO. Without it one step in a thousand took 50 ms, so the agent does not start
@@ -93,7 +93,7 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
   },
   /**
    * For a dedicated network and SCHED_FIFO (`fastProfile`). 10 + 2 * 2 + 3 * 5 + 8 = 37. The rest of the
-   * lease lets a new membership form in time, so that services survive the loss of another node (SPEC S7).
+   * lease lets a site of three form a new membership in time after the loss of a node (SPEC T21).
    */
   fast: {
     heartbeat: millis(10),
@@ -101,7 +101,7 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
     retransmit: millis(5),
     misses: 3,
     lease: millis(45),
-    /** Five nodes at a third of a millisecond a hop (SPEC T17). */
+    /** Accepted for five nodes (SPEC T17). */
     pass: millis(2),
     /** All that the gate allows (SPEC T19). */
     lateness: millis(8),

@@ -1,12 +1,21 @@
 /** How long the steps of a failover take at most. `failover.ts` adds them up for each fault. */
 import { never } from "../assert.ts"
 import { enabledFences } from "../configuration/checks/hazards.ts"
-import type { ClusterConfig, ServiceConfig, Timings } from "../configuration/cluster.ts"
+import type { ClusterConfig, ServiceConfig } from "../configuration/cluster.ts"
 import { defaults } from "../configuration/profiles.ts"
 import { outlasted, restMax, slowdownMax } from "../handover.ts"
 import { millis, stretched } from "../units.ts"
 import { resetSurelyAfter } from "../watchdog.ts"
 import { figure } from "./figure.ts"
+import {
+  formingPasses,
+  formingTime,
+  lapsePatience,
+  largestRing,
+  passTime,
+  type RingSize,
+  renewalGap,
+} from "./next-ring.ts"
 
 /** Assumptions about the network outside the ring, printed next to the bounds. */
 export const assumed = {
@@ -21,19 +30,23 @@ export const assumed = {
 } as const
 
 /**
- * Passes from the first join to the installed membership: joins, commit token, reports, and two until all
- * members have them.
- */
-const formingPasses = 6
-
-/**
  * Passes until an ordered message is delivered everywhere: one to pick it up, two until all members have it.
  */
-export const orderPasses = 3
+const orderPasses = 3
+
+/** Until an ordered message is delivered everywhere, at the largest site. */
+export function orderTime(config: ClusterConfig): number {
+  return orderPasses * passTime(config.timings, largestRing(config))
+}
+
+/** What a restart adds, besides the service's own times: the ring orders its stop and its next assignment. */
+export function restartTime(config: ClusterConfig): number {
+  return 2 * orderTime(config)
+}
 
 /** From the death of a node until the other members may act again. */
-export function viewBound(timings: Timings, needsWitness: boolean): number {
-  return newView(ringTimesOf(timings), needsWitness ? "needs-witness" : "majority-alone").total
+export function viewBound(config: ClusterConfig, needsWitness: boolean): number {
+  return newView(ringTimesOf(config), needsWitness ? "needs-witness" : "majority-alone").total
 }
 
 /** Like `takeoverBounds` for a node, but for the membership and the fence devices of the moment. */
@@ -42,10 +55,10 @@ export function nodeTakeoverBound(
   service: ServiceConfig,
   state: { readonly needsWitness: boolean; readonly deadDevices: readonly string[] },
 ): number | undefined {
-  const { order } = ringTimesOf(config.timings)
+  const order = orderTime(config)
   const proof = marginOf(config, service) ?? fenceOf(config, service, order, state.deadDevices)
   if (proof === undefined) return undefined
-  return viewBound(config.timings, state.needsWitness) + proof + order + otherStarts(config, service)
+  return viewBound(config, state.needsWitness) + proof + order + otherStarts(config, service)
 }
 
 /** A few starts fit into the budgets of the ring. Each further one is assumed to take this many ms. */
@@ -61,8 +74,8 @@ export function otherStarts({ services }: ClusterConfig, service: ServiceConfig)
 }
 
 /** How long a primary takes no writes after it lost a replica that it waits for. */
-export function writePause(timings: Timings, patience = defaults.patience): number {
-  return patience + 2 * progressInterval + leavingOf(ringTimesOf(timings))
+export function writePause(config: ClusterConfig, patience = defaults.patience): number {
+  return patience + 2 * progressInterval + leavingOf(ringTimesOf(config))
 }
 
 /** The parts that bounds are made of. */
@@ -92,22 +105,37 @@ export interface Times {
 type RingTimes = Omit<Times, "margin" | "fence">
 
 export function timesOf(config: ClusterConfig, service: ServiceConfig): Times {
-  const times = ringTimesOf(config.timings)
+  const times = ringTimesOf(config)
   return { ...times, margin: marginOf(config, service), fence: fenceOf(config, service, times.order, []) }
 }
 
-function ringTimesOf(t: Timings): RingTimes {
-  const order = orderPasses * t.pass
+/** The times at the largest site, which also bound those at the others. */
+function ringTimesOf(config: ClusterConfig): RingTimes {
+  const t = config.timings
+  const size = largestRing(config)
+  const pass = passTime(t, size)
+  const order = orderTime(config)
   return {
     detect: t.heartbeat + 2 * t.pass + t.misses * t.retransmit + t.lateness,
-    form: formingPasses * t.pass,
-    debt: t.pass + stretched(t.lease, t.rho),
+    form: Math.max(formingPasses * t.pass, formingTime(t, size)),
+    debt: pass + stretched(t.lease, t.rho),
     order,
-    leaseLeft: t.lease - t.heartbeat - 2 * t.pass - slowdownMax * restMax,
+    leaseLeft: t.lease - t.heartbeat - 2 * pass - slowdownMax * restMax,
     // The first answer may bring a memo of another membership. The plan is then written with one more claim
     // (SPEC VL5).
     voice: 2 * assumed.witnessAnswer + assumed.arbitrationWindow + assumed.write + order,
   }
+}
+
+/**
+ * The longest time in ms that the witness may take for each answer, so that a membership that needs its vote
+ * has it before the owners stop their services (SPEC S6).
+ */
+export function answerBeforeRestart(config: ClusterConfig, size: RingSize): number {
+  const { timings } = config
+  const left = timings.lease + lapsePatience(timings.lease) - renewalGap(timings, size).renewed
+  const besideAnswers = ringTimesOf(config).voice - 2 * assumed.witnessAnswer
+  return Math.max(0, Math.floor((left - besideAnswers) / 2))
 }
 
 function marginOf({ nodes, timings }: ClusterConfig, service: ServiceConfig): number | undefined {

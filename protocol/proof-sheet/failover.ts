@@ -3,7 +3,7 @@
  * happens, the bound, and how it adds up.
  *
  * The bounds hold while nothing else fails, while passes and event loops keep within their budgets
- * (`pass_ms`, `lateness_ms`), and while witness and WAN answer within the times assumed below. The time that
+ * (`passTime`, `lateness_ms`), and while witness and WAN answer within the times assumed below. The time that
  * a service needs to start comes on top. Tests compare the bounds with simulated clusters of the same
  * configuration.
  */
@@ -14,16 +14,19 @@ import { wanPatience } from "../configuration/profiles.ts"
 import { siteLayout, standingIn, ticketVoters } from "../configuration/votes.ts"
 import { type Millis, millis, type NodeId, stretched } from "../units.ts"
 import {
+  answerBeforeRestart,
   assumed,
   leavingOf,
   newView,
   otherStarts,
   progressInterval,
+  restartTime,
   type Times,
   timesOf,
   writePause,
 } from "./durations.ts"
 import { figure } from "./figure.ts"
+import { isLeaseTooShort, leaseNeeded, type RingSize, ringAt } from "./next-ring.ts"
 import { serviceFaults } from "./service-faults.ts"
 import { othersOnTicket, siteLossLimit } from "./site-loss.ts"
 
@@ -140,7 +143,7 @@ function nodeFaults(setting: ServiceSetting, site: SiteConfig): readonly FaultBo
     return [
       ...(here.length > 0 ? [{ ...ownerDies(setting, who, standing), loss: `${who} dies` }] : []),
       ...(away.length > 0 ? [{ ...noSuccessor(setting, site, who), loss: `${who} dies` }] : []),
-      ...(nodes.length > 1 ? [bystanderDies(setting, who, standing)] : []),
+      ...(nodes.length > 1 ? [bystanderDies(setting, site, who, standing)] : []),
     ]
   })
 }
@@ -170,15 +173,40 @@ function ownerDies({ config, service, times }: ServiceSetting, who: string, stan
   }
 }
 
-function bystanderDies({ times }: ServiceSetting, who: string, standing: string): FaultBound {
+function bystanderDies(
+  { config, times }: ServiceSetting,
+  site: SiteConfig,
+  who: string,
+  standing: string,
+): FaultBound {
   const { total, figures } = newView(times, standing)
+  const size = ringAt(config, site.name)
+  const fault = `${who} dies, not running the service`
+  const pause = Math.max(0, total - times.leaseLeft)
+  const pauseFigures = `${figures} - lease left ${figure(times.leaseLeft)}`
+  if (isLeaseTooShort(config.timings, size))
+    return {
+      fault,
+      outcome: `restarts, if its lease ends first: lease_ms is below ${leaseNeeded(config.timings, size)} (T21)`,
+      worst: millis(pause + restartTime(config)),
+      figures: `${pauseFigures} + restart ${figure(restartTime(config))}, and its own stop`,
+    }
+  const restart = standing === "needs-witness" ? restartByWitness(config, size) : ""
   return {
-    fault: `${who} dies, not running the service`,
+    fault,
     stays: true,
-    outcome: ", and may pause",
-    worst: millis(Math.max(0, total - times.leaseLeft)),
-    figures: `${figures} - lease left ${figure(times.leaseLeft)}`,
+    outcome: `, and may pause${restart}`,
+    worst: millis(pause),
+    figures: pauseFigures,
   }
+}
+
+/** Empty if a witness that answers within the assumed time is fast enough. */
+function restartByWitness(config: ClusterConfig, size: RingSize): string {
+  const answer = answerBeforeRestart(config, size)
+  return answer < assumed.witnessAnswer
+    ? `; may restart if the witness takes over ${answer} ms to answer`
+    : ""
 }
 
 function noSuccessor(setting: ServiceSetting, site: SiteConfig, who: string): FaultBound {
@@ -312,7 +340,7 @@ function withoutOtherSite(
   const set = leavingOf(times)
   return {
     outcome: `${where}, and writes pause`,
-    worst: millis(writePause(config.timings, patience)),
+    worst: millis(writePause(config, patience)),
     figures: `patience ${figure(patience)} + progress ${figure(2 * progressInterval)} + set ${figure(set)}`,
   }
 }

@@ -8,7 +8,7 @@ import type { ClusterConfig } from "../configuration/cluster.ts"
 import { metroTimings } from "../configuration/profiles.ts"
 import { isWitnessVoter } from "../configuration/votes.ts"
 import { restMax } from "../handover.ts"
-import { assumed, orderPasses } from "./durations.ts"
+import { assumed, orderTime } from "./durations.ts"
 import { degradedUse, type WitnessUse } from "./workers-plan.ts"
 
 /** In ms. On a longer path, a silent site is noticed too late to wake the witness's vote early. */
@@ -17,8 +17,9 @@ const metroRoundTrip = 50
 const answerMax = 10_000
 
 /** The longest WAN round trip in ms with which each vote of a site arrives before the next is requested. */
-export function slowestWan({ timings: t, wanProfile }: ClusterConfig): number {
-  const longest = Math.max(0, Math.floor(voteRenewal(t) - orderPasses * t.pass - t.lateness))
+export function slowestWan(config: ClusterConfig): number {
+  const { timings: t, wanProfile } = config
+  const longest = Math.max(0, Math.floor(voteRenewal(t) - orderTime(config) - t.lateness))
   return wanProfile === "metro" ? Math.min(longest, metroRoundTrip) : longest
 }
 
@@ -46,14 +47,14 @@ export function slowestWitness(
   const renewing = Math.min((t.voiceTtl - postTimeout - renewal) / 2, t.voiceTtl / 2 - renewal)
   const sustained = Math.max(renewing, t.voiceTtl / 3 - renewal)
   const hasRing = sites.some((site) => nodes.filter((node) => node.site === site).length > 1)
-  const toOwner = (hasRing ? orderPasses * t.pass : 0) + t.lateness + restMax
+  const toOwner = (hasRing ? orderTime(config) : 0) + t.lateness + restMax
   return Math.max(0, Math.floor(Math.min(waking, sustained, answerMax) * (1 - t.rho) - toOwner))
 }
 
 /** The longest WAN outage in ms that never wakes the witness's vote: it costs one vote at most. */
 export function harmlessOutage(config: ClusterConfig): number {
   const { timings } = config
-  return Math.max(0, Math.floor(voteRenewal(timings) - assumedRoundTrip(config) - orderPasses * timings.pass))
+  return Math.max(0, Math.floor(voteRenewal(timings) - assumedRoundTrip(config) - orderTime(config)))
 }
 
 /** Datagrams per second between all sites together: heartbeats, requests for votes, and their answers. */

@@ -5,8 +5,8 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { timingKeys } from "../../../protocol/configuration/keys.ts"
 import { metroTimings, timingsOfNewClusters } from "../../../protocol/configuration/profiles.ts"
 import { asMetro, slowestWan, slowestWitness } from "../../../protocol/proof-sheet/wan.ts"
-import { EditFailure } from "./text/edit-failure.ts"
-import { inline, TomlEditor } from "./text/toml-editor.ts"
+import { withTimings } from "./text/timings-text.ts"
+import { TomlEditor } from "./text/toml-editor.ts"
 
 const metroCommand = "quorumbeat config wan-profile metro"
 
@@ -26,21 +26,6 @@ export function withWanProfile(text: string, active: ClusterConfig, name: "metro
   const edited = kept.length === written.length ? file : withTimings(file, Object.fromEntries(kept))
   if (file.get(["wan_profile"]) === name) return edited.text
   return edited.copy("wan_profile", new TomlEditor('wan_profile = "metro"')).text
-}
-
-/** Edits the table in place, with its comments. If its form does not allow that, writes a new one. */
-function withTimings(file: TomlEditor, wanted: Readonly<Record<string, unknown>>): TomlEditor {
-  const pairs = Object.entries(wanted)
-  if (pairs.length === 0) return file.remove(["timings"])
-  const removed = Object.keys(file.get(["timings"]) ?? {}).filter((key) => !(key in wanted))
-  try {
-    const rest = removed.reduce((each, key) => each.remove(["timings", key]), file)
-    return pairs.reduce((each, [key, value]) => each.set(["timings", key], value), rest)
-  } catch (cause) {
-    if (!(cause instanceof EditFailure)) throw cause
-    const lines = ["[timings]", ...pairs.map(([key, value]) => `${key} = ${inline(value)}`)]
-    return file.copy("timings", new TomlEditor(lines.join("\n")))
-  }
 }
 
 /** `quorumbeat init` writes two of these keys, so adding `wan_profile` by hand is not enough. */

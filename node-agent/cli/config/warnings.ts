@@ -16,6 +16,7 @@ import { gatedOf, withPointers } from "../../../protocol/configuration/kind.ts"
 import { secretFields } from "../../../protocol/configuration/registration.ts"
 import { appliesTo, serviceOn } from "../../../protocol/configuration/scope.ts"
 import type { Storage } from "../../../protocol/configuration/storage.ts"
+import { shortLeaseWarning } from "../../../protocol/proof-sheet/lease-advice.ts"
 import { checksOf } from "../../core/step/check.ts"
 import type { Line } from "../../processes/output.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
@@ -28,6 +29,7 @@ export function warningsOf(config: ClusterConfig): readonly string[] {
   const { services, clones = [], fences = [] } = config
   return [
     ...hazardWarnings(config, kinds),
+    ...[shortLeaseWarning(config) ?? []].flat(),
     ...saltWarnings(config),
     ...collidingInstances(config),
     ...overriddenMetro(config),

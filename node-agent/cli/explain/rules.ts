@@ -30,6 +30,7 @@ export const rules: Readonly<Record<string, string>> = {
   T17: "`pass_ms` must allow a third of a millisecond for each node of the largest site.",
   T18: "The ring lease must be long enough for the ring to run over each spare link alone.",
   T19: "The ring lease must be long enough to be renewed before the gate closes, which it does slightly early.",
+  T21: "The ring lease must last until the next membership has formed after the death of a node, which takes longer at a large site.",
   V6: "The votes must not let two separate sets of nodes have quorum, unless the witness chooses between them.",
   V7: "A `tie_breaker` is a node of a site with an even number of votes, in a cluster without a witness.",
   WD1: "The watchdog is opened only once no service that depends on it may still be running from before.",

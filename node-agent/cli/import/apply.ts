@@ -12,6 +12,7 @@ import { noteChange } from "../command-line/outcome.ts"
 import { applyText, noteConfiguration } from "../config/apply.ts"
 import { findingLines, preflight, unableNodes } from "../config/preview/preflight.ts"
 import { pathOf, withVersion } from "../config/text/cluster-text.ts"
+import { raisedTimingsLines, withTimingsForServices } from "../config/text/timings-text.ts"
 import { TomlEditor } from "../config/text/toml-editor.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { readInput } from "../input.ts"
@@ -110,6 +111,7 @@ Repeating it changes nothing.`,
     }
     if (!isApplied)
       await applyText({ text, file, runtimeDirectory, findings: withoutEnabled(findings) }, { yes })
+    for (const line of raisedTimingsLines(active, next)) print(line)
     const enabled = enabledUnits(findings)
     if (enabled.length > 0) await disableAtBoot(enabled, runtimeDirectory)
     for (const { name, mode } of draft.services)
@@ -170,5 +172,5 @@ function withDraft(text: string, active: ClusterConfig, draft: TomlEditor): stri
           `the cluster already has a ${kind} ${name} with other settings: rename it in the draft, or change it with quorumbeat config apply FILE`,
         )
     }
-  return file.text
+  return withTimingsForServices(file.text, active)
 }

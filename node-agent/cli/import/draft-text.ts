@@ -1,9 +1,13 @@
 /** Writes a draft as the text of a complete `cluster.toml`. Text from the input never becomes syntax. */
+
 import { profiles } from "../../../protocol/configuration/profiles.ts"
 import { oneLine } from "../../../protocol/printable.ts"
+import { largestRing } from "../../../protocol/proof-sheet/next-ring.ts"
+import { readEditedText } from "../../host/files/toml-file.ts"
 import { referenceComment } from "../config/text/cluster-text.ts"
 import { watchdogSeconds } from "../config/text/service-text.ts"
-import { inline } from "../config/text/toml-editor.ts"
+import { withTimingsFor } from "../config/text/timings-text.ts"
+import { inline, TomlEditor } from "../config/text/toml-editor.ts"
 import { wrap } from "../table.ts"
 import type { Draft, DraftNode, DraftService, Table } from "./draft.ts"
 
@@ -26,7 +30,11 @@ export function draftText(draft: Draft): string {
     ...services.flatMap(serviceTables),
     ...fences.map((fence) => table("fence", fence)),
   ]
-  return `${parts.join("\n\n")}\n`
+  const text = `${parts.join("\n\n")}\n`
+  const read = readEditedText(text)
+  // The caller reports an invalid draft.
+  if (read.kind === "error") return text
+  return withTimingsFor(new TomlEditor(text), read.value, largestRing(read.value)).text
 }
 
 export function hasEvenVotes({ nodes }: Draft): boolean {

@@ -13,12 +13,13 @@ import { Listener } from "../../host/joining/reach.ts"
 import type { Admission, JoinPlan } from "../../host/joining/server.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { downNodes } from "../../preview/site-model.ts"
-import { failure } from "../../processes/output.ts"
+import { failure, print } from "../../processes/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { makeSteps } from "../config/apply-steps.ts"
 import { withPublicKey } from "../config/text/cluster-text.ts"
 import type { Wan } from "../config/text/site-text.ts"
+import { raisedTimingsLines } from "../config/text/timings-text.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { readInput, readSecretInput } from "../input.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
@@ -101,6 +102,7 @@ export class RunningCluster {
     } catch (cause) {
       return err(reasonOf(cause))
     }
+    for (const line of raisedTimingsLines(active, last.to)) print(line)
     return ok(this.#admission({ text: last.text, active: last.to }, node))
   }
 
@@ -190,6 +192,7 @@ export class NewCluster {
     if (refusals.length > 0) return err(refusals.join("\n"))
     await changed(read.value)
     replaceFileNow(configFile, next, { mode: 0o644, survives: "replacement" })
+    for (const line of raisedTimingsLines(config, read.value)) print(line)
     return ok({ configuration: next, ringKey: readSecretInput(ringKeyFile), isNew: true })
   }
 }

@@ -3,6 +3,7 @@
  * change only while it does not exist (SPEC LC18), so its services restart. That is why `join` does not do
  * this: the new site must be up first, and the operator chooses the moment.
  */
+
 import { existsSync } from "node:fs"
 import { BlockList, isIPv6 } from "node:net"
 import { dirname, join } from "node:path"
@@ -23,6 +24,7 @@ import { noteChange } from "../command-line/outcome.ts"
 import { applyText } from "../config/apply.ts"
 import { pathOf, withVersion } from "../config/text/cluster-text.ts"
 import { type ServiceEdit, withTicketSite } from "../config/text/site-text.ts"
+import { raisedTimingsLines, withTimingsForServices } from "../config/text/timings-text.ts"
 import { TomlEditor } from "../config/text/toml-editor.ts"
 import { confirmed } from "../operator/action.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
@@ -79,6 +81,7 @@ export async function extendTicket(
     throw cause
   })
   removeQuietly(copy)
+  for (const line of raisedTimingsLines(file.active, valid(readEditedText(extended.text)))) print(line)
   print(
     `\nsite ${site} may now hold ticket ${ticket}; \`quorumbeat status\` shows whether it is ready to take over`,
   )
@@ -128,7 +131,8 @@ export function extendedFile(
     const own = given.filter((each) => each.service === service).map(({ address }) => address)
     return editOf(file, service, { ticket, site, addresses: own })
   })
-  const text = withVersion(withTicketSite(file.text, ticket, site, edits), active.version + 1)
+  const extended = withVersion(withTicketSite(file.text, ticket, site, edits), active.version + 1)
+  const text = withTimingsForServices(extended, active)
   const next = valid(readEditedText(text))
   const manual = services
     .filter(({ mode }) => mode === "manual")

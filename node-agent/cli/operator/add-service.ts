@@ -1,4 +1,5 @@
 /** `quorumbeat service add`: a virtual IP, alone or in front of systemd units or PostgreSQL. */
+
 import { isSameData } from "../../../protocol/canonical.ts"
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
@@ -24,6 +25,7 @@ import { copiesOf } from "../config/preview/copies.ts"
 import { findingLines, type NodeFindings, preflight, unableNodes } from "../config/preview/preflight.ts"
 import { withoutService } from "../config/text/cluster-text.ts"
 import { type NewService, withService } from "../config/text/service-text.ts"
+import { raisedTimingsLines, withTimingsForServices } from "../config/text/timings-text.ts"
 import { TomlEditor } from "../config/text/toml-editor.ts"
 import { refuseDuplicates, refuseUsedAddresses } from "../config/used-addresses.ts"
 import { confirmation, hasTerminal } from "./action.ts"
@@ -102,7 +104,10 @@ async function add(name: string, asked: AddOptions): Promise<number> {
   const existing = active.services.find((each) => each.name === name)
   const rest = existing === undefined ? current : withoutService(current, name, active.version)
   const planOf = (parts: NewService): Plan =>
-    readPlan(withService(rest, parts, active.version + 1, active.timings.lease), name)
+    readPlan(
+      withTimingsForServices(withService(rest, parts, active.version + 1, active.timings.lease), active),
+      name,
+    )
   const check = async (plan: Plan): Promise<readonly NodeFindings[]> => {
     const found = await preflight({ active, ...plan, also: [name] }, runtimeDirectory)
     if (existing === undefined && !asked.force) refuseDangers(name, found)
@@ -145,6 +150,7 @@ async function add(name: string, asked: AddOptions): Promise<number> {
       findings: withoutEnabled(findings),
     }
     await applyText(change, { yes: true, confirm })
+    for (const line of raisedTimingsLines(active, plan.next)) print(line)
   } else {
     print(`service ${name} already exists with these settings`)
     for (const line of findingLines(withoutEnabled(findings))) print(line)

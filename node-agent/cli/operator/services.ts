@@ -1,4 +1,5 @@
 /** `quorumbeat service add` and `remove`: configuration changes without editing the file by hand. */
+
 import { existsSync } from "node:fs"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { appliesTo } from "../../../protocol/configuration/scope.ts"
@@ -11,6 +12,7 @@ import { copiesOf } from "../config/preview/copies.ts"
 import { unableNodes } from "../config/preview/preflight.ts"
 import { withoutService } from "../config/text/cluster-text.ts"
 import { type NewService, withService } from "../config/text/service-text.ts"
+import { raisedTimingsLines, withTimingsForServices } from "../config/text/timings-text.ts"
 import { readInput } from "../input.ts"
 import { confirmed, hasTerminal } from "./action.ts"
 import { Instances } from "./instances.ts"
@@ -28,12 +30,15 @@ export async function addAddress(
   refuseUnfinished(active)
   if (hasService(active, name)) throw usageFailure(`service ${name} already exists`)
   const service = { name, keys: {}, resources: addressResources([address], device, active) }
-  return applyFile(withService(text, service, active.version + 1), runtimeDirectory, async (findings) => {
+  const next = withTimingsForServices(withService(text, service, active.version + 1), active)
+  const status = await applyFile(next, runtimeDirectory, async (findings) => {
     // Scripts may add an address before its network.
     const unable = unableNodes(findings, [name])
     if (unable.length > 0 && !yes && hasTerminal())
       await confirmed(`${unable.map((node) => node.name).join(", ")} cannot run ${name}`)
   })
+  for (const line of raisedTimingsLines(active, valid(readEditedText(next)))) print(line)
+  return status
 }
 
 interface AddressOptions {

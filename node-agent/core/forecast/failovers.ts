@@ -94,7 +94,7 @@ function delayOf(
   }
   let longest = takeover + oldMargin + (grade === "fence-device" ? fencingDelay(node, now) : 0)
   // The replicas report their positions first, and the new primary settles its in-sync set (SPEC RS7).
-  if (service.replicas === true) longest += writePause(config.timings, service.patience)
+  if (service.replicas === true) longest += writePause(config, service.patience)
   let inherited: FailoverReason | undefined
   for (const name of prerequisitesOf(service)) {
     const { to, trouble, doubt, within = 0 } = earlier.get(name) ?? {}

@@ -123,7 +123,7 @@ function withoutNodeOf(
   const paused =
     impact.within_ms === 0
       ? impact
-      : delayed(impact, viewBound(configInForce(snapshot.node).timings, kind === "needs-witness"))
+      : delayed(impact, viewBound(configInForce(snapshot.node), kind === "needs-witness"))
   if (kind === "majority-alone" || withoutSite?.outcome === "survived") return paused
   return doubted(paused, { code: "voter-needs-witness", site })
 }

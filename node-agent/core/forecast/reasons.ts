@@ -38,6 +38,7 @@ const fixed = {
   "either-side": "either side may get the witness's vote, and only one of them could run it",
   "single-cable":
     "if its cable is pulled, that node may keep quorum while the virtual IP is unreachable; add a second ring link",
+  "lease-too-short": "it may restart, as lease_ms is too short for this site",
   "too-few-replicas": 'too few replicas are left, so it takes no writes (alone = "wait")',
 }
 

@@ -4,7 +4,8 @@ import { addressBytes } from "../../../protocol/configuration/address.ts"
 import { virtualIpsOf } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import { wanPatience } from "../../../protocol/configuration/profiles.ts"
-import { viewBound, writePause } from "../../../protocol/proof-sheet/durations.ts"
+import { restartTime, viewBound, writePause } from "../../../protocol/proof-sheet/durations.ts"
+import { isLeaseTooShort, ringOf } from "../../../protocol/proof-sheet/next-ring.ts"
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import { awaitedIn } from "../replicated/in-sync.ts"
 import { configInForce } from "../service/grade.ts"
@@ -39,14 +40,18 @@ export function continuing(
   const lost = view.members.filter((id) => !rest.includes(id))
   // The old leases of an earlier membership may still be running (SPEC L7).
   const settling = Math.max(0, view.activateAt - now)
-  const forming = rest.length === 0 ? 0 : viewBound(configInForce(node).timings, needsWitness) + settling
+  const forming = rest.length === 0 ? 0 : viewBound(configInForce(node), needsWitness) + settling
   const wait = needsWitness ? quorumWait(snapshot, rest) : 0
   const isMoving = trouble === undefined && running.some(({ owner }) => lost.includes(owner))
   const failovers: Failovers = isMoving ? failoversAfter(snapshot, { lost, needsWitness }) : new Map()
+  const mayRestart = isLeaseTooShort(node.config.timings, ringOf(node.config, view.members.length))
 
   const impactHere = (each: Running): Impact | undefined => {
     const { service, owner } = each
-    if (rest.includes(owner)) return delayed(staying(snapshot, each, lost), forming)
+    if (rest.includes(owner)) {
+      const paused = delayed(staying(snapshot, each, lost), forming)
+      return mayRestart ? delayed(paused, restartTime(node.config), { code: "lease-too-short" }) : paused
+    }
     const failover = failovers.get(service.name)
     if (failover === undefined) return undefined
     const nodes = failover.to === undefined ? undefined : [nameOf(node, failover.to)]
@@ -132,7 +137,7 @@ export function staying(snapshot: SiteSnapshot, each: Running, lost: readonly No
   const sites = awaited.filter((id) => lost.includes(id)).map((id) => siteOf(node, id))
   const isFar = sites.some((site) => site !== siteOf(node, owner))
   const patience = isFar ? wanPatience(timings, service.patience) : service.patience
-  const within_ms = sites.length > 0 ? Math.ceil(writePause(timings, patience)) : 0
+  const within_ms = sites.length > 0 ? Math.ceil(writePause(node.config, patience)) : 0
   const impact: Impact = { outcome: "survived", within_ms, nodes: [nameOf(node, owner)] }
   const name = isFar ? unableToStore(node) : undefined
   return (

@@ -2,9 +2,11 @@
  * The forecast and the verdict as one answer for each failure. It needs only the status, so the control
  * process can report it to the witness too.
  */
+
 import { type Answer, answers, type Loss } from "../../../protocol/losses.ts"
 import { type FailureForecast, type ServiceForecast, worstOf } from "../../../protocol/verdict.ts"
 import type { Verdict as Shown } from "../../../worker/dashboard/overview.ts"
+import { failoverText } from "../../core/forecast/reasons.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { doubtBetweenSites, pathDoubts } from "../links.ts"
@@ -69,6 +71,8 @@ export function lossesOf(answer: StatusAnswer, verdict: Verdict): readonly Loss[
 
 function quietWords({ kind, services }: FailureForecast, where: string): string {
   const pause = Math.max(0, ...services.map(({ within_ms = 0 }) => within_ms))
+  const mayRestart = services.some(({ reason }) => reason === failoverText({ code: "lease-too-short" }))
+  if (mayRestart) return "services may restart, because lease_ms is too short"
   if (pause > 0) return `a pause of ${atMost(pause)}`
   return `nothing ${kind === "witness" ? "stops" : "moves"}${where}`
 }

@@ -16,6 +16,7 @@ import {
 import { assumed } from "../../../../protocol/proof-sheet/durations.ts"
 import { type FaultBound, faultBounds, outcomeText } from "../../../../protocol/proof-sheet/failover.ts"
 import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
+import { hopTime, largestRing, passTime } from "../../../../protocol/proof-sheet/next-ring.ts"
 import {
   cronUse,
   freePlan,
@@ -38,7 +39,7 @@ export function proofSheet(config: ClusterConfig): string {
         ...faults(config, service),
       ]),
     ),
-    `assumed: a pass takes ${config.timings.pass} ms and a node is late by ${config.timings.lateness} ms at most; witness ${assumed.witnessAnswer} ms, WAN ${assumed.wanDelay} ms one way, disk ${assumed.write} ms`,
+    `assumed: a hop takes ${hopTime} ms, a pass ${figure(passTime(config.timings, largestRing(config)))} ms, and a node is late by ${config.timings.lateness} ms at most; witness ${assumed.witnessAnswer} ms, WAN ${assumed.wanDelay} ms one way, disk ${assumed.write} ms`,
     ...section("witness", cost(config)),
   ].join("\n")
 }

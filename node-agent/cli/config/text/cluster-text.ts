@@ -17,10 +17,12 @@ import {
   formatSpareLink,
   linksOf,
 } from "../../../../protocol/configuration/spare-links.ts"
+import { largestRing, ringAt, ringOf } from "../../../../protocol/proof-sheet/next-ring.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import { bracketed, type NewNode } from "../../../host/joining/new-node.ts"
 import { docsDirectory } from "../../paths.ts"
 import { EditFailure } from "./edit-failure.ts"
+import { withTimingsFor } from "./timings-text.ts"
 import { inline, TomlEditor } from "./toml-editor.ts"
 
 export interface NewCluster {
@@ -100,13 +102,14 @@ function nodeTable(
   return lines.join("\n")
 }
 
-/** The file of `config` with one more node and this version. */
+/** The file of `config` with one more node, the timings that its site then needs, and this version. */
 export function withNode(text: string, config: ClusterConfig, node: NewNode, version: number): string {
   const id = 1 + Math.max(...config.nodes.map((each) => each.id))
   const neighbour = config.nodes.find(({ site }) => site === node.site)
   const file = versioned(text, version).put("node", `${nodeTable(id, node, neighbour)}\n`)
   const guarded = node.acceptsWatchdog === true ? withWatchdog(file, config, node) : file
-  return withTieBreaker(guarded, config, node.site).text
+  const ring = ringOf(config, Math.max(ringAt(config, node.site).nodes + 1, largestRing(config).nodes))
+  return withTimingsFor(withTieBreaker(guarded, config, node.site), config, ring).text
 }
 
 /**

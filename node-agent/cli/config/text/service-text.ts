@@ -1,4 +1,5 @@
 /** Writes the services that `quorumbeat service add` creates into the text of `cluster.toml`. */
+import { leastWatchdogSeconds } from "../../../../protocol/proof-sheet/lease-advice.ts"
 import { EditFailure } from "./edit-failure.ts"
 import { inline, TomlEditor } from "./toml-editor.ts"
 
@@ -16,7 +17,7 @@ export interface NewService {
  * It must be at least three ring leases (SPEC WD1). `lease` is in ms.
  */
 export function watchdogSeconds(lease: number): number {
-  return Math.max(5, Math.ceil((3 * lease) / 1_000))
+  return Math.max(5, leastWatchdogSeconds(lease))
 }
 
 export function serviceTable({ name, keys, resources }: NewService): string {
