@@ -22,6 +22,7 @@ export interface NamedSeed {
   readonly adjustment?: number
   readonly ledger?: Ledger
   readonly isAged?: boolean
+  readonly hasCosts?: boolean
   readonly isFast?: boolean
   readonly hasChecks?: boolean
   readonly hasSlowCopies?: boolean
@@ -290,11 +291,12 @@ export function replayNamed({
   table = ledger === "plain" ? harshFaults : undefined,
   adjustment = 0,
   isAged = false,
+  hasCosts = false,
   isFast = false,
   hasChecks = false,
   hasSlowCopies = false,
 }: NamedSeed): RunResult {
-  const features = { isAged, isFast, hasChecks, hasSlowCopies }
+  const features = { isAged, hasCosts, isFast, hasChecks, hasSlowCopies }
   return runSeed({
     seed,
     duration: 60_000 * minutes,

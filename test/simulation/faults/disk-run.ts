@@ -9,6 +9,7 @@ import { configOf } from "../../support/layouts.ts"
 import { drawAges } from "../age/ages.ts"
 import { everywhere, replicated, waiting } from "../replicas/chaos.ts"
 import { acceptLoss, ledger } from "../replicas/setup.ts"
+import { drawCost } from "../ring/costs.ts"
 import { World } from "../world/world.ts"
 import { overviewOf } from "./chaos.ts"
 import { type DiskFaultKind, diskFaults, picker, without } from "./disks.ts"
@@ -20,14 +21,24 @@ const allKinds = Object.keys(diskFaults) as readonly DiskFaultKind[]
 /** One fault for this many ms of a run's duration. */
 const faultEvery = 15_000
 
-export function runDiskSeed({ seed, duration, trace, isAged }: RunOptions, kinds = allKinds): RunResult {
+export function runDiskSeed(
+  { seed, duration, trace, isAged, hasCosts }: RunOptions,
+  kinds = allKinds,
+): RunResult {
   const pick = picker(createRandom(Math.imul(seed, 0x9e3779b1) ^ 0x6a09e667))
   const layout = pick(["1x2", "1x2", "1x3", "2x1", "2x2"] as const)
   const isSpread = layout.startsWith("2") && pick([true, true, false])
   const isWaiting = (isSpread || layout !== "2x1") && pick([true, false, false])
   const plain = replicated(isSpread ? everywhere(configOf(layout)) : configOf(layout))
   const ageing = isAged ? drawAges(seed) : undefined
-  const world = new World(isWaiting ? waiting(plain) : plain, { seed, trace, ageing, jitter: pick([0, 0.6]) })
+  const cpu = hasCosts ? drawCost(seed, plain) : undefined
+  const world = new World(isWaiting ? waiting(plain) : plain, {
+    seed,
+    trace,
+    ageing,
+    cpu,
+    jitter: pick([0, 0.6]),
+  })
   world.replicas.stepTime = 500
   const all = [...world.hosts.keys()]
   const inSync = isSpread || layout.startsWith("1") ? all.length : all.length / 2

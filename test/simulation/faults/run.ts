@@ -7,6 +7,7 @@ import { createRandom, draw, type Random } from "../../../node-agent/core/step/r
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, type NodeId, type ServiceName, stretched } from "../../../protocol/units.ts"
 import { drawAges } from "../age/ages.ts"
+import { drawCost } from "../ring/costs.ts"
 import { upsetStops, withDependent } from "../stops/faults.ts"
 import { World } from "../world/world.ts"
 import { Changes } from "./changes.ts"
@@ -49,6 +50,8 @@ export interface RunOptions {
   readonly hasSlowCopies?: boolean
   /** Whether the machines draw their ages, and nodes ask each other questions; false by default. */
   readonly isAged?: boolean
+  /** Whether the seed draws the CPU time of steps; false by default. */
+  readonly hasCosts?: boolean
   /** Which settings are edited by hand; all by default. */
   readonly edits?: readonly EditName[]
 }
@@ -200,6 +203,7 @@ function drawWorld(
     },
     trace,
     ageing: options.isAged ? drawAges(seed) : undefined,
+    cpu: options.hasCosts ? drawCost(seed, config) : undefined,
   })
   world.replicas.sharesNetwork = true
   world.witness.window = pick(random, [0, 50])
