@@ -15,7 +15,7 @@ export function onPathsChecked(step: LinksStep, report: PathReport): void {
   sendPaths(step)
 }
 
-/** Sends the report to all peers if it is new or its repetition is due, and otherwise to those that started. */
+/** Sends the report to all peers if it is new or due again, and otherwise to those that have started. */
 export function sendPaths(step: LinksStep): void {
   const { node, now } = step
   if (node.ownPaths === undefined) return

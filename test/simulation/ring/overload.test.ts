@@ -3,6 +3,7 @@ import { expect, test } from "vitest"
 import { flappingPeers } from "../../../node-agent/core/ring/flapping.ts"
 import { slowdown } from "../../../node-agent/core/ring/pace.ts"
 import type { CpuCost } from "../../../node-agent/simulation/processors.ts"
+import { millis } from "../../../protocol/units.ts"
 import { accepted, oneSite, parse, service } from "../../support/config-builder.ts"
 import { selfLease } from "../../support/layouts.ts"
 import { isLongRun } from "../../support/long-run.ts"
@@ -95,7 +96,8 @@ test("[R20] a node that does not back off, like one of 0.4.0, keeps the joins of
   world.event = (id, happened) => {
     const { node } = world.host(id)
     const isForming = id !== 1 && node?.membership.kind !== "operational"
-    if (node) node.strain = isForming ? { kind: "forming", time: 5_000, at: node.steppedAt } : undefined
+    if (node)
+      node.strain = isForming ? { kind: "forming", time: millis(5_000), at: node.steppedAt } : undefined
     event(id, happened)
   }
   const from = world.log.length
