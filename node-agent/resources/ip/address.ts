@@ -185,7 +185,8 @@ export class IpResource implements Resource {
   see(status: NodeStatus): void {
     const before = this.#reachable
     this.#reachable = reachableIn(status)
-    if (this.#reachable.some((each) => !before.includes(each))) this.#announcer?.announceRepeatedly()
+    const hasGrown = before !== this.#reachable && this.#reachable.some((each) => !before.includes(each))
+    if (hasGrown) this.#announcer?.announceRepeatedly()
     const {
       state,
       owner: node,
@@ -374,13 +375,20 @@ export class IpResource implements Resource {
   }
 }
 
+/** All addresses see the same status. */
+const knownReachable = new WeakMap<NodeStatus["peers"], readonly string[]>()
+
 function reachableIn({ peers }: NodeStatus): readonly string[] {
-  return peers
-    .filter(({ state }) => state === "alive")
-    .flatMap(({ name, links }) => [
-      name,
-      ...links.filter(({ state }) => state !== "down").map(({ link }) => `${name} ${link}`),
-    ])
+  const reachable =
+    knownReachable.get(peers) ??
+    peers
+      .filter(({ state }) => state === "alive")
+      .flatMap(({ name, links }) => [
+        name,
+        ...links.filter(({ state }) => state !== "down").map(({ link }) => `${name} ${link}`),
+      ])
+  knownReachable.set(peers, reachable)
+  return reachable
 }
 
 const absent = "the address is not there"

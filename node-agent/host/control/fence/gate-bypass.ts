@@ -32,6 +32,8 @@ const socketNames = { packet: "a packet socket", xdp: "an XDP socket", dhcp: "a 
 export class GateBypass {
   readonly #service: ServiceConfig
   readonly #marks: ProcessMarks
+  /** A flowtable takes only forwarded connections, so it does not affect the port of a database. */
+  readonly #isForwardable: boolean
   readonly #emit: (event: ControlEvent) => void
   /** Outlasts the stop, because another start would open the socket again. */
   #user: SocketUser | undefined
@@ -47,6 +49,7 @@ export class GateBypass {
     const programs = service.resources.filter((each) => kindOf(each).endsWith === "node")
     this.#service = service
     this.#emit = emit
+    this.#isForwardable = !gatedOf(service, kinds).every((gated) => "port" in gated)
     this.#marks = {
       leaseFile: leaseFilePath(runtimeDirectory, service.name),
       resources: programs.map(({ name }) => name),
@@ -55,7 +58,7 @@ export class GateBypass {
   }
 
   async obstacle(): Promise<Obstacle | undefined> {
-    if (this.#user === undefined) return await flowtableObstacle(this.#service)
+    if (this.#user === undefined) return this.#isForwardable ? await flowtableObstacle() : undefined
     const { program, socket } = this.#user
     return {
       cause: "ungated-socket",
@@ -109,9 +112,7 @@ export class GateBypass {
   }
 }
 
-/** A flowtable takes only forwarded connections, so it does not affect the port of a database. */
-async function flowtableObstacle(service: ServiceConfig): Promise<Obstacle | undefined> {
-  if (gatedOf(service, kinds).every((gated) => "port" in gated)) return undefined
+async function flowtableObstacle(): Promise<Obstacle | undefined> {
   const native = await loadNative()
   const [name] = native.kind === "ok" ? flowtableNames(native.value) : []
   return name === undefined
