@@ -8,7 +8,7 @@ import { counterMax } from "../../../protocol/witness/lease.ts"
 import { epochStepMax, isLeaseOf } from "../quorum/reply-check.ts"
 import type { DurableState, DurableTicket } from "../step/durable.ts"
 import type { Memo } from "../ticket/memo-text.ts"
-import { firstNumberMax } from "../ticket/vote-requests.ts"
+import { firstNumberMax } from "../ticket/vote-numbers.ts"
 
 /** Returns `state` itself if it needs no repair. Votes stay bound to their sites, and the pin stays. */
 export function repairRecord(state: DurableState, config: ClusterConfig): DurableState {

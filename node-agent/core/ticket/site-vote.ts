@@ -2,7 +2,7 @@
  * The site's vote for a ticket (SPEC M3-M7; `pledge` in names), bound to one site for a duration. A
  * vote is an ordered message. Every member stores it before it is sent to the claimant, and it is in
  * the memo if the view needs the witness. A member treats the site as bound until TTL' after its own latest
- * delivery. Between two votes, the higher number wins; for equal numbers, the later expiry.
+ * delivery. Between two votes, the later one wins (`vote-numbers.ts`); for the same vote, the later expiry.
  */
 
 import {
@@ -21,6 +21,7 @@ import { log, markWrite, persist, withEntry } from "../step/step.ts"
 import { afterMemo } from "./acts.ts"
 import type { SiteVote, TicketState, TicketsState, TicketsStep } from "./state.ts"
 import { risen } from "./stored.ts"
+import { compareVotes, orderOf } from "./vote-numbers.ts"
 import { voteDuration } from "./votes.ts"
 
 type VoteMessage = Message & { readonly kind: "pledge" }
@@ -53,11 +54,10 @@ export function endClaims(node: TicketsState): void {
  */
 export function storeVote(step: TicketsStep, message: VoteMessage): number | undefined {
   const { node } = step
-  const { ticket, site, number, epoch: at } = message
+  const { ticket, site, epoch: at } = message
   const stored = node.durable.state.pledges.find((pledge) => pledge.ticket === ticket)
-  const known =
-    stored !== undefined && stored.site === site && stored.number === number && stored.epoch === at
-  if (!known) writeVote(step, { ticket, site, number, epoch: at })
+  const known = stored?.site === site && compareVotes(stored, message) === 0 && stored.epoch === at
+  if (!known) writeVote(step, { ticket, site, ...orderOf(message), epoch: at })
   return node.durable.written < node.durable.pledgeWrite ? node.durable.pledgeWrite : undefined
 }
 
@@ -130,10 +130,10 @@ export function voteRecovered(step: TicketsStep, message: VoteMessage): void {
   noteVote(step, message)
 }
 
-/** The higher number wins. A number identifies one vote, so another site under the same number is ignored. */
-function displaces(pledge: Pick<SiteVote, "site" | "number">, known: SiteVote | undefined): boolean {
-  if (known === undefined || pledge.number > known.number) return true
-  return pledge.number === known.number && pledge.site === known.site
+/** The later vote wins. Each place has one vote, so another site in the same place is ignored. */
+function displaces(pledge: Omit<SiteVote, "until">, known: SiteVote | undefined): boolean {
+  if (known === undefined || compareVotes(pledge, known) > 0) return true
+  return compareVotes(pledge, known) === 0 && pledge.site === known.site
 }
 
 function noteVote(step: TicketsStep, message: VoteMessage): void {
@@ -143,8 +143,8 @@ function noteVote(step: TicketsStep, message: VoteMessage): void {
     knownEpoch: epoch(Math.max(state.knownEpoch, at)),
     heardEpoch: epoch(Math.max(state.heardEpoch, at)),
     pledgeNumber: Math.max(state.pledgeNumber, number),
-    pledge: displaces({ site, number }, state.pledge)
-      ? { site, number, epoch: at, until: after(now, voteDuration(node)) }
+    pledge: displaces(message, state.pledge)
+      ? { site, ...orderOf(message), epoch: at, until: after(now, voteDuration(node)) }
       : state.pledge,
   }))
 }
@@ -218,15 +218,17 @@ export function adoptVote(
   const until = after(now, remaining)
   const { site, number, epoch: at } = pledge
   const known = state.pledge
-  if (!displaces(pledge, known) || (known?.number === number && known.until >= until)) return
+  if (!displaces(pledge, known)) return
+  if (known !== undefined && compareVotes(pledge, known) === 0 && known.until >= until) return
   updateTicket(node, ticket, () => ({
-    pledge: { site, number, epoch: at, until },
+    pledge: { site, ...orderOf(pledge), epoch: at, until },
     pledgeNumber: Math.max(state.pledgeNumber, number),
     knownEpoch: maxEpoch(state.knownEpoch, at),
     heardEpoch: maxEpoch(state.heardEpoch, at),
   }))
   const stored = node.durable.state.pledges.find((each) => each.ticket === ticket)
-  if (stored === undefined || stored.number < number) writeVote(step, { ticket, site, number, epoch: at })
+  if (stored === undefined || compareVotes(stored, pledge) < 0)
+    writeVote(step, { ticket, site, ...orderOf(pledge), epoch: at })
 }
 
 export function maxEpoch(a: Epoch, b: Epoch): Epoch {

@@ -1,10 +1,12 @@
 /** The initial ticket state: the votes from the durable record, and no reports from other sites. */
+
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { ticketVoters } from "../../../protocol/configuration/votes.ts"
 import { after, epoch, type Instant, type SiteId } from "../../../protocol/units.ts"
 import type { QuorumState } from "../quorum/state.ts"
 import type { StepState } from "../step/state.ts"
 import type { RemoteSite, TicketState, TicketsState, TicketsStep } from "./state.ts"
+import { orderOf } from "./vote-numbers.ts"
 import { voteDuration, witnessVoter } from "./votes.ts"
 
 export function startTickets(
@@ -93,7 +95,7 @@ function initialTickets(
           pledge:
             pledge === undefined
               ? undefined
-              : { site: pledge.site, number: pledge.number, epoch: pledge.epoch, until },
+              : { site: pledge.site, ...orderOf(pledge), epoch: pledge.epoch, until },
           ordering: undefined,
           votes: new Map(),
           droppedAt: undefined,

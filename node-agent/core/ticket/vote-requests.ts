@@ -7,6 +7,7 @@ import { order } from "../ring/token.ts"
 import { awaitsOrders } from "../step/orders/state.ts"
 import { boundTo, updateTicket } from "./site-vote.ts"
 import type { TicketState, TicketsState, TicketsStep, VoteRequest } from "./state.ts"
+import { orderFor } from "./vote-numbers.ts"
 
 /**
  * Coordinator: orders the vote that `request` asks for, or answers why not. A site without quorum does
@@ -31,10 +32,10 @@ export function answerVoteRequest(step: TicketsStep, from: NodeId, request: Vote
       })
     return
   }
-  const number = pledgeNumber(node, state, request, now)
+  const place = orderFor(node, state, boundTo(state, now), request)
   const { ticket, site, epoch: at, id } = request
-  updateTicket(node, ticket, () => ({ ordering: { site, epoch: at, number } }))
-  order(step, { kind: "pledge", ticket, site, number, epoch: at, request: { node: from, id } })
+  updateTicket(node, ticket, () => ({ ordering: { site, epoch: at, ...place } }))
+  order(step, { kind: "pledge", ticket, site, ...place, epoch: at, request: { node: from, id } })
 }
 
 function refusalOf(step: TicketsStep, state: TicketState, request: VoteRequest): string | undefined {
@@ -99,38 +100,4 @@ export function mayVote(node: TicketsState, now: Instant): boolean {
     standing.kind === "majority-alone" ||
     (standing.kind === "needs-witness" && view.voice.deadline !== undefined && view.voice.deadline > now)
   )
-}
-
-/**
- * A renewed vote keeps its number. A new one gets a number above all that are known and all that an
- * earlier view can have given.
- */
-function pledgeNumber(node: TicketsState, state: TicketState, request: VoteRequest, now: Instant): number {
-  const { ordering } = state
-  if (ordering !== undefined) return ordering.epoch === request.epoch ? ordering.number : ordering.number + 1
-  const bound = boundTo(state, now)
-  const renewed = bound !== undefined && bound.epoch === request.epoch && bound.number === state.pledgeNumber
-  return renewed ? bound.number : Math.max(state.pledgeNumber + 1, firstNumber(node))
-}
-
-/**
- * Numbers stay below 2^53: 19 bits of quorum epoch, 24 of ring sequence, 10 for the votes of one view.
- */
-const votesOfView = 2 ** 10
-
-export const ringSequences = 2 ** 24
-
-/** A witness chooses the quorum epoch, so it may exceed its bits. This leaves room to count on. */
-const quorumEpochs = 2 ** 19 - 1
-
-export const firstNumberMax = quorumEpochs * ringSequences * votesOfView
-
-/**
- * Quorate views are ordered by quorum epoch and ring sequence, and so are the vote numbers that they issue. A
- * vote that a broken view ordered, and that no other member received, is therefore never mistaken for a vote
- * of a later view.
- */
-function firstNumber(node: TicketsState): number {
-  const sequence = Math.min(node.view?.ring.sequence ?? 0, ringSequences - 1)
-  return (Math.min(node.ordered.voiceEpoch, quorumEpochs - 1) * ringSequences + sequence) * votesOfView
 }

@@ -5,6 +5,7 @@
  * To list a new one, find the narrowest field, schema or comparison that it passes through. That is its limit.
  */
 
+import { followedSequenceMax } from "../../../node-agent/core/recovery/forgotten.ts"
 import { ringProbeBase } from "../../../node-agent/core/ring/peers.ts"
 import { requestsOfStart } from "../../../node-agent/core/ticket/ticket-lease.ts"
 import { u16Max, u32Max, u48Max } from "../../../protocol/bytes.ts"
@@ -77,7 +78,7 @@ export const counters: readonly Counter[] = [
     ],
     kind: "lasts",
     // Above this, a node that lost its record waits for a lease that it could have taken over (SPEC W26.3).
-    limit: 2 ** 40,
+    limit: followedSequenceMax,
     // Each start skips the sequences that were reserved on the disk.
     perSecond: 256 * eachSecond,
     setter: set.ringSequence,
