@@ -37,7 +37,7 @@ export function startQuestion(step: LinksStep, request: number, { node: to, text
 }
 
 /** Question ids have 32 bits and wrap around after 49 days. */
-export const questionIds = 2 ** 32
+const questionIds = 2 ** 32
 
 function isLater(id: number, known: number): boolean {
   return id !== known && (id - known + questionIds) % questionIds < questionIds / 2
