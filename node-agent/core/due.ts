@@ -14,6 +14,7 @@ import { nextRotationWork, tickRotation } from "./link/rotation.ts"
 import { nextMemberPost, postAsMember } from "./member-posts.ts"
 import { quorumDue } from "./quorum/index.ts"
 import { tickWitness } from "./quorum/posts.ts"
+import { adoptionDue } from "./reconfigure.ts"
 import { recoveryDue } from "./recovery/index.ts"
 import { ringDue } from "./ring/index.ts"
 import { serviceDue } from "./service/index.ts"
@@ -34,6 +35,7 @@ interface Row extends Due<ServiceStep> {
 }
 
 const table: readonly Row[] = [
+  adoptionDue,
   quorumDue.amnesia,
   { ...ringDue.booting, from: "stored" },
   { run: releaseDueToken, next: ({ ring }) => ring?.holding?.releaseAt },
