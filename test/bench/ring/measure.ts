@@ -29,6 +29,8 @@ export interface Detection {
   /** From the kill to the first and the last survivor's view without the dead node. */
   readonly first: Statistics
   readonly last: Statistics
+  /** From the new start of the dead node's processes to one ring of all nodes. */
+  readonly back: Statistics
   /** To the order to start the service elsewhere, and to its end. */
   readonly ordered: Statistics | undefined
   readonly running: Statistics | undefined
@@ -90,7 +92,7 @@ async function costOf(system: RingSystem, network: RingNetwork, duration: number
 }
 
 async function detect(system: RingSystem, { repeats, rest, cycle }: Pace): Promise<Detection> {
-  const found = { first: [], last: [], ordered: [], running: [] } as Record<string, number[]>
+  const found = { first: [], last: [], back: [], ordered: [], running: [] } as Record<string, number[]>
   let collateral = 0
   for (let repeat = 0; repeat < repeats; repeat++) {
     await sleep(rest + ((repeat * goldenRatio) % 1) * cycle)
@@ -123,17 +125,18 @@ async function detect(system: RingSystem, { repeats, rest, cycle }: Pace): Promi
       collateral += system
         .views(node)
         .filter(({ at, members }) => at >= from && members.length < least).length
-    if (repeat === repeats - 1) break
+    const started = Date.now()
     system.startOne(victim)
     await whole(system)
+    found.back?.push(Date.now() - started)
   }
   const statistics = (kind: string): Statistics | undefined => {
     const values = found[kind] ?? []
     return values.length === 0 ? undefined : statisticsOf(values)
   }
-  const [first, last] = [statistics("first"), statistics("last")]
-  if (first === undefined || last === undefined) throw new Error("nothing was killed")
-  return { first, last, ordered: statistics("ordered"), running: statistics("running"), collateral }
+  const [first, last, back] = ["first", "last", "back"].map(statistics)
+  if (first === undefined || last === undefined || back === undefined) throw new Error("nothing was killed")
+  return { first, last, back, ordered: statistics("ordered"), running: statistics("running"), collateral }
 }
 
 function viewWithout(system: RingSystem, node: string, victim: string, from: number): number | undefined {

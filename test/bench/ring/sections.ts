@@ -103,6 +103,7 @@ function measuring(work: (bench: Bench) => Promise<void>): Section["measure"] {
       ...{ workplace, repeats, say },
       sizes: values.sizes.split(",").map(Number),
       profiles: values.profiles.split(",") as readonly ProfileName[],
+      areProfilesChosen: options.profiles !== undefined,
       ...{ minutes: Number(values.minutes), seconds: Number(values.seconds), rate: Number(values.rate) },
       fail(what, cause) {
         failed.push(what)

@@ -1,8 +1,10 @@
 /** How Quorumbeat's and Corosync's rings scale. One line per size. */
 
+import { availableParallelism } from "node:os"
 import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
 import { profiles } from "../../../protocol/configuration/profiles.ts"
 import type { Workplace } from "../../support/cluster/workplace.ts"
+import { initialised, invited } from "../../support/invited.ts"
 import type { Statistics } from "../statistics.ts"
 import { CorosyncRing, defaults, tuned } from "./corosync.ts"
 import { type Measured, measureRing, type Pace } from "./measure.ts"
@@ -15,6 +17,8 @@ export interface Bench {
   readonly workplace: Workplace
   readonly sizes: readonly number[]
   readonly profiles: readonly ProfileName[]
+  /** False if they are the default ones. */
+  readonly areProfilesChosen: boolean
   readonly repeats: number
   readonly minutes: number
   readonly seconds: number
@@ -42,9 +46,18 @@ function measured(
   )
 }
 
-/** The settings that a site of this many nodes needs besides its profile (SPEC T17). */
+/** The ring's timings that `invite` writes for a site of this many nodes (SPEC T21). */
 export function timingsFor(profile: ProfileName, count: number): Readonly<Record<string, number>> {
-  return profile === "energy" && count > 15 ? { pass_ms: 10, lease_ms: 190 } : {}
+  const { timings } = invited(initialised(profile), count).active
+  return { pass_ms: timings.pass, lease_ms: timings.lease }
+}
+
+/** Each core can carry this many idle agents of a profile, with room for a change of membership. */
+const nodesPerCore: Readonly<Record<ProfileName, number>> = {
+  fast: 2,
+  energy: 8,
+  industrial: 15,
+  relaxed: 30,
 }
 
 export async function quorumbeatSizes(bench: Bench): Promise<void> {
@@ -52,6 +65,13 @@ export async function quorumbeatSizes(bench: Bench): Promise<void> {
     heading(bench, `Quorumbeat ${profile}, real processes`)
     let smallest: Measured | undefined
     for (const count of bench.sizes) {
+      const cores = Math.ceil(count / nodesPerCore[profile])
+      if (!bench.areProfilesChosen && cores > availableParallelism()) {
+        bench.say(
+          `  ${String(count).padStart(5)}   not run: needs ${cores} cores; --profiles=${profile} runs it anyway`,
+        )
+        continue
+      }
       const { heartbeat } = profiles[profile]
       const pace = { repeats: bench.repeats, settle: 10_000, steady: 8_000, rest: 1_200, cycle: heartbeat }
       const plan = { profile, timings: timingsFor(profile, count) }
@@ -93,7 +113,7 @@ export async function corosyncSizes(bench: Bench): Promise<void> {
 export function heading({ say }: Bench, title: string): void {
   say(`\n${title}`)
   say(
-    "  nodes   formed   kill to last view (min / median / max)   ratio   start ordered   running   CPU a node (most)   a node sends           ring sends",
+    "  nodes   formed   kill to last view (min / median / max)   ratio   taken back   start ordered   running   CPU a node (most)   a node sends           ring sends",
   )
 }
 
@@ -104,7 +124,7 @@ export function line(
   smallest: Measured,
 ): void {
   const ms = (value: number | undefined): string => (value === undefined ? "-" : `${Math.round(value)} ms`)
-  const { last, ordered, running, collateral } = detection
+  const { last, back, ordered, running, collateral } = detection
   const ratio = (last.median / smallest.detection.last.median).toFixed(2)
   say(
     [
@@ -112,6 +132,7 @@ export function line(
       `${(formation / 1000).toFixed(1)} s`.padStart(9),
       `${spread(last)}`.padStart(41),
       ratio.padStart(8),
+      ms(back.median).padStart(13),
       ms(ordered?.median).padStart(16),
       ms(running?.median).padStart(10),
       `${cost.processor.toFixed(2)} % (${cost.processorMost.toFixed(2)})`.padStart(20),
