@@ -5,6 +5,7 @@ import type { Instant, ServiceName, SiteId } from "../../../../protocol/units.ts
 import type { SiteMessage } from "../../link/site-messages.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { markOf } from "../../ring/marks.ts"
+import { keeping } from "../../step/derived.ts"
 import { type HeldReport, type HeldServices, type HeldState, heldReports } from "../../step/standby.ts"
 import { isHeard } from "../../ticket/in-sync-sites.ts"
 import type { RemoteSite } from "../../ticket/state.ts"
@@ -22,11 +23,12 @@ export interface AtHolder {
 
 /** For the coordinator's heartbeat. */
 export function heldServices(node: ServiceState, now: Instant): HeldServices {
+  const unstopped = unstoppedServices(node, now)
   const states = node.config.services.map((service): HeldReport | undefined => {
     const ticket = node.tickets.get(service.ticket)
     const record = node.ordered.services.find((each) => each.service === service.name)
     if (ticket === undefined || record === undefined) return undefined
-    if (!holdsTicket(node, ticket, now)) return isUnstopped(node, service.name) ? "unstopped" : undefined
+    if (!holdsTicket(node, ticket, now)) return unstopped.has(service.name) ? "unstopped" : undefined
     const owner = record.assignment?.owner
     const phase = owner === undefined ? undefined : node.view?.phases.get(owner)?.get(service.name)?.phase
     if (isInMaintenance(node.ordered, service.name)) return phase === "running" ? "unmanaged" : "maintenance"
@@ -45,6 +47,14 @@ export function heldServices(node: ServiceState, now: Instant): HeldServices {
     heldReports.filter((state) => positionsOf(state).length > 0).map((state) => [state, positionsOf(state)]),
   )
 }
+
+const unstoppedServices = keeping<ServiceState, ReadonlySet<ServiceName>>({
+  parts: ({ config, view }) => [config, view?.members, view?.phases],
+  derive: (node) => ({
+    value: new Set(node.config.services.map(({ name }) => name).filter((name) => isUnstopped(node, name))),
+    until: undefined,
+  }),
+})
 
 function isUnstopped({ view }: ServiceState, service: ServiceName): boolean {
   return (view?.members ?? []).some((member) => {

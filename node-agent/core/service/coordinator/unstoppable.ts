@@ -16,7 +16,7 @@ import { planOf } from "../plan/plan.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { fenceNodes, hasDevice } from "./fencing.ts"
-import { isRunning, strayOn, stuckOn } from "./stuck.ts"
+import { hasFailedStops, isRunning, strayOn, stuckOn } from "./stuck.ts"
 
 /** 1 min: long enough for the other services to stop, even if a stop fails once and is retried. */
 const fencingDelay = millis(60_000)
@@ -24,7 +24,7 @@ const fencingDelay = millis(60_000)
 /** The member to fence, so that a service that it cannot stop runs elsewhere, and only there. */
 export function condemned(node: ServiceState, now: Instant): NodeId | undefined {
   const { view, config } = node
-  if (view === undefined || config.fences === undefined) return undefined
+  if (view === undefined || config.fences === undefined || !hasFailedStops(node, now)) return undefined
   for (const service of config.services) {
     const member = strayOn(node, view, service) ?? blockerOf(node, view, service, now)
     if (member !== undefined && canBeSpared(node, view, member)) return member

@@ -7,14 +7,20 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import { winsTicket } from "../../../../protocol/configuration/votes.ts"
 import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
 import type { Instant, ServiceName, SiteId } from "../../../../protocol/units.ts"
+import { versionWith } from "../../link/session.ts"
 import { outageOfSites } from "../../quorum/path-dependencies.ts"
+import { hasQuorum } from "../../quorum/rights.ts"
 import { witnessDoubt, witnessTrouble } from "../../quorum/witness-trouble.ts"
+import { haveSameConfiguration } from "../../ring/marks.ts"
+import { keeping } from "../../step/derived.ts"
 import type { NotReadyCause, StandbyEntries, Takeover, WitnessPath } from "../../step/standby.ts"
 import { nameOf } from "../../step/step.ts"
 import { isHeard, siteOf } from "../../ticket/in-sync-sites.ts"
 import { unableToStore } from "../../ticket/reports/disks.ts"
 import { takeoverAt, unableToStoreAt } from "../../ticket/reports/standby-reports.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
+import { endsOfPauses } from "../coordinator/failures.ts"
+import { nextTimedChange, placementInputs } from "../coordinator/inputs.ts"
 import { type ExcludedNode, excludedText, reasonClause, reasonText } from "../coordinator/reasons.ts"
 import { unfenceableElsewhere } from "../grade.ts"
 import { heldBack, readinessHere, sitesOfTicket } from "../replicas/readiness.ts"
@@ -103,20 +109,36 @@ function witnessPathHere(node: ServiceState): WitnessPath {
 
 /** For the coordinator's heartbeat. */
 export function standbyEntries(node: ServiceState, now: Instant): StandbyEntries {
-  const takeovers = takeoversHere(node, now)
-  const entries = new Map<string, StandbyEntries["services"][number]>()
-  for (const [position, { name }] of node.config.services.entries()) {
-    const takeover = takeovers.get(name)
-    if (takeover === undefined) continue
-    const key = JSON.stringify(takeover)
-    entries.set(key, { ...takeover, of: [...(entries.get(key)?.of ?? []), position] })
-  }
   return {
-    services: [...entries.values()],
+    services: takeoverEntries(node, now),
     witness: node.config.witness && witnessPathHere(node),
     cannotStore: unableToStore(node),
   }
 }
+
+const takeoverEntries = keeping<ServiceState, StandbyEntries["services"]>({
+  parts: (node) => [
+    ...placementInputs(node),
+    hasQuorum(node, node.steppedAt),
+    haveSameConfiguration(node),
+    node.deadDevices,
+    node.fencing,
+    node.view?.members.map((id) => versionWith(node.sessions, id)).join(),
+  ],
+  derive: (node, now) => {
+    const takeovers = takeoversHere(node, now)
+    const entries = new Map<string, StandbyEntries["services"][number]>()
+    for (const [position, { name }] of node.config.services.entries()) {
+      const takeover = takeovers.get(name)
+      if (takeover === undefined) continue
+      const key = JSON.stringify(takeover)
+      entries.set(key, { ...takeover, of: [...(entries.get(key)?.of ?? []), position] })
+    }
+    // A reason may count down the seconds of a pause.
+    const isPausing = endsOfPauses(node).some((end) => end > now)
+    return { value: [...entries.values()], until: isPausing ? now : nextTimedChange(node, now) }
+  },
+})
 
 /** What another site reports about the services whose ticket this one holds. */
 export function takeoversAt(

@@ -5,6 +5,7 @@ import type { Instant, NodeId } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
 import { haveSameConfiguration, markOf } from "../../ring/marks.ts"
+import { keeping } from "../../step/derived.ts"
 import { isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { oldTermsOf } from "../../ticket/open-terms.ts"
 import type { RemoteSite, TicketState } from "../../ticket/state.ts"
@@ -17,16 +18,35 @@ type Heartbeat = SiteMessage & { readonly kind: "heartbeat" }
 
 /** For the coordinator's heartbeat. Services with other fencing methods only have to wait. */
 export function clearedServices(node: ServiceState, now: Instant): Heartbeat["cleared"] {
+  const stopped = stoppedServices(node, now)
   const entries = [...node.tickets.values()].flatMap((ticket) => {
     const of = node.config.services.flatMap((service, position) =>
-      service.ticket === ticket.ticket && service.proof.kind === "operator" && isStoppedHere(node, service)
-        ? [position]
-        : [],
+      service.ticket === ticket.ticket && stopped.has(service) ? [position] : [],
     )
     return of.length === 0 ? [] : { through: assignsNothingThrough(node, ticket), of }
   })
   return entries.length > 0 && hasQuorum(node, now) && haveSameConfiguration(node) ? entries : undefined
 }
+
+const stoppedServices = keeping<ServiceState, ReadonlySet<ServiceConfig>>({
+  parts: ({ config, self, view, ordered }) => [
+    config,
+    self,
+    view?.members,
+    view?.phases,
+    view?.incarnations,
+    view?.assigning,
+    ordered.services,
+  ],
+  derive: (node) => ({
+    value: new Set(
+      node.config.services.filter(
+        (service) => service.proof.kind === "operator" && isStoppedHere(node, service),
+      ),
+    ),
+    until: undefined,
+  }),
+})
 
 /** A start follows its assignment, and is reported only afterwards. */
 function isStoppedHere(node: ServiceState, { name, nodes }: ServiceConfig): boolean {

@@ -7,7 +7,7 @@ import type { Stray } from "../../step/standby.ts"
 import { isHeard, isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
 import { fenceNodes, vouchedNow } from "../coordinator/fencing.ts"
-import { isRunning, strayOn } from "../coordinator/stuck.ts"
+import { hasFailedStops, isRunning, strayOn } from "../coordinator/stuck.ts"
 import { canBeSpared } from "../coordinator/unstoppable.ts"
 import { hasOwnerElsewhere } from "../dual-active.ts"
 import { sitesOfTicket } from "../replicas/readiness.ts"
@@ -16,7 +16,7 @@ import type { ServiceState, ServiceStep } from "../state.ts"
 /** For the coordinator's heartbeat. */
 export function indispensableStray(node: ServiceState): Stray | undefined {
   const { view, config } = node
-  if (view === undefined) return undefined
+  if (view === undefined || !hasFailedStops(node, node.steppedAt)) return undefined
   for (const service of config.services) {
     const member = strayOn(node, view, service)
     if (member !== undefined && hasOwnerElsewhere(node, service) && !canBeSpared(node, view, member))

@@ -6,12 +6,12 @@
  * holds. Any field that is not listed here counts as a change. Requests for the status do not depend on
  * this, because they get a new one.
  */
-import { isDeepStrictEqual } from "node:util"
 import type { Instant } from "../../../../protocol/units.ts"
 import { isAlive } from "../../../core/link-status.ts"
 import { hasQuorum } from "../../../core/quorum/rights.ts"
 import type { ServiceRecord } from "../../../core/replicated/state.ts"
 import type { NodeState } from "../../../core/state.ts"
+import { isSameApartFrom, type Routine } from "../../../core/step/derived.ts"
 import { ticketStatus } from "../../../core/ticket/reports/status.ts"
 import { needsTicket } from "../../../core/ticket/votes.ts"
 import { mayBeAwake } from "../../../core/ticket/waking.ts"
@@ -45,12 +45,7 @@ function isSettled({ view, sites }: NodeState, { service, assignment, wanted }: 
 }
 
 export function isSameRest(before: Rest, now: Rest): boolean {
-  return isSame(before, now, routine)
-}
-
-/** `true` for a field that is ignored. The entries of maps and arrays are described like one of them. */
-interface Routine {
-  readonly [field: string]: Routine | true
+  return isSameApartFrom(before, now, routine)
 }
 
 const measurements: Routine = {
@@ -81,34 +76,3 @@ const routine: Routine = {
   tickets: { remaining_ms: true },
   sites: { heard: true, bound: { until: true } },
 } satisfies { readonly [part in keyof NodeState]?: Routine | true }
-
-const nothing: Routine = {}
-
-function isSame(before: unknown, now: unknown, ignored: Routine): boolean {
-  if (before === now) return true
-  if (typeof before !== "object" || typeof now !== "object" || before === null || now === null) return false
-  if (now instanceof Map) {
-    if (!(before instanceof Map) || before.size !== now.size) return false
-    for (const [key, value] of now)
-      if (!before.has(key) || !isSame(before.get(key), value, ignored)) return false
-    return true
-  }
-  if (Array.isArray(now))
-    return (
-      Array.isArray(before) &&
-      before.length === now.length &&
-      now.every((value, index) => isSame(before[index], value, ignored))
-    )
-  if (Object.getPrototypeOf(now) !== Object.prototype) return isDeepStrictEqual(before, now)
-  return hasSameFields(before as Rest, now as Rest, ignored)
-}
-
-function hasSameFields(before: Rest, now: Rest, ignored: Routine): boolean {
-  for (const field in now) {
-    if (before[field] === now[field]) continue
-    const within = ignored[field] ?? nothing
-    if (within !== true && !isSame(before[field], now[field], within)) return false
-  }
-  for (const field in before) if (!(field in now) && before[field] !== undefined) return false
-  return true
-}
