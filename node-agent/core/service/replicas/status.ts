@@ -7,7 +7,7 @@ import { sharesMarks } from "../../../../protocol/version.ts"
 import { epochLeap } from "../../quorum/force/rules.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import { ringVersion } from "../../ring/token.ts"
-import type { InSyncSet, InstanceNote, PrimaryReport } from "../../step/replica.ts"
+import type { HighWaterMark, InSyncSet, InstanceNote, PrimaryReport } from "../../step/replica.ts"
 import { nameOf } from "../../step/step.ts"
 import { isWithoutTicket, newestSet, primaryElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { isAtVoters, silentVoters } from "../../ticket/set-voters.ts"
@@ -135,9 +135,7 @@ function proofStatus(
   }
   if (mark === undefined || isSetInDoubt(node, service, record)) return {}
   const [primary] = mark.nodes
-  const isForked =
-    mark.history > (newestSet(node, service)?.history ?? mark.history) &&
-    Number(mark.epoch.split(".")[1]) >= epochLeap
+  const isForked = isOfUndoneForce(mark, newestSet(node, service))
   return {
     ...(isForked && primary && { forked_on: nameOf(node, primary) }),
     acknowledged: {
@@ -146,6 +144,15 @@ function proofStatus(
       source: sourceOf(node, mark),
     },
   }
+}
+
+/**
+ * Whether the mark is of a later history than the set, with the leap of a force between their quorum epochs
+ * (SPEC FQ3). Half a leap is enough, because the absent nodes may have counted on before they ordered the set.
+ */
+function isOfUndoneForce(mark: HighWaterMark, set: InSyncSet | undefined): boolean {
+  if (set?.history === undefined || mark.history <= set.history) return false
+  return Number(mark.epoch.split(".")[1]) - Number(set.number.split(".").at(-3)) >= epochLeap / 2
 }
 
 /** Under a forced quorum, absent nodes may know a newer set and later marks (SPEC FQ10). */
