@@ -8,18 +8,19 @@
 import {
   after,
   type Epoch,
+  earliest,
   epoch,
   type Instant,
+  instant,
   type Millis,
-  type NodeId,
   type Ticket,
 } from "../../../protocol/units.ts"
-import type { Message } from "../replicated/messages.ts"
+import type { LoggedMessage, Message } from "../replicated/messages.ts"
 import type { DurableVote } from "../step/durable.ts"
 import { report } from "../step/notices.ts"
 import { log, markWrite, persist, withEntry } from "../step/step.ts"
 import { afterMemo } from "./acts.ts"
-import type { SiteVote, TicketState, TicketsState, TicketsStep } from "./state.ts"
+import type { GivenVote, SiteVote, TicketState, TicketsState, TicketsStep } from "./state.ts"
 import { risen } from "./stored.ts"
 import { compareVotes, orderOf } from "./vote-numbers.ts"
 import { voteDuration } from "./votes.ts"
@@ -74,7 +75,11 @@ function writeVote(step: TicketsStep, pledge: DurableVote): void {
 }
 
 /** Every member has the vote on its disk, so the coordinator answers the claimant. */
-export function afterVote(step: TicketsStep, origin: NodeId, message: VoteMessage): void {
+export function afterVote(
+  step: TicketsStep,
+  { origin, receivedAt }: LoggedMessage,
+  message: VoteMessage,
+): void {
   const { node, now } = step
   const { ticket, site, number, epoch: at, request } = message
   const before = node.tickets.get(ticket)
@@ -92,7 +97,7 @@ export function afterVote(step: TicketsStep, origin: NodeId, message: VoteMessag
   }
   // The other members use only the number, because the origin checked the expiry by its own clock, and theirs
   // may be slightly behind.
-  noteVote(step, message)
+  noteVote(step, message, uncontestedAfter(node, receivedAt))
   if (site !== node.self.site) {
     reportGivenAway(step, before)
     updateTicket(node, ticket, (state) => abandoned(state, now))
@@ -102,6 +107,20 @@ export function afterVote(step: TicketsStep, origin: NodeId, message: VoteMessag
   if (request.node === node.self.id)
     afterMemo(step, { kind: "own-vote", ticket, epoch: at, request: request.id })
   else afterMemo(step, { kind: "pledge-answer", to: request.node, ticket, epoch: at, request: request.id })
+}
+
+/**
+ * Every member is bound from its own delivery, which follows the receipt by this node. A view that shares no
+ * member with this one may not know the vote, but it needs the quorum lease first.
+ */
+function uncontestedAfter(
+  { view, config }: TicketsState,
+  receivedAt: Instant | undefined,
+): Instant | undefined {
+  if (view === undefined || receivedAt === undefined) return undefined
+  const until = after(receivedAt, config.timings.mandateTtl)
+  if (view.standing.kind !== "needs-witness" || view.isForced) return until
+  return view.voice.deadline && earliest(until, view.voice.deadline)
 }
 
 /** The site voted for another site. Its own claim ends, and its next claim has a higher epoch. */
@@ -127,25 +146,45 @@ export function abandonTickets(step: TicketsStep): void {
 /** A view ordered this vote, but a member did not deliver it. It still binds the site. */
 export function voteRecovered(step: TicketsStep, message: VoteMessage): void {
   storeVote(step, message)
-  noteVote(step, message)
+  noteVote(step, message, undefined)
 }
 
 /** The later vote wins. Each place has one vote, so another site in the same place is ignored. */
-function displaces(pledge: Omit<SiteVote, "until">, known: SiteVote | undefined): boolean {
+function displaces(pledge: GivenVote, known: SiteVote | undefined): boolean {
   if (known === undefined || compareVotes(pledge, known) > 0) return true
   return compareVotes(pledge, known) === 0 && pledge.site === known.site
 }
 
-function noteVote(step: TicketsStep, message: VoteMessage): void {
+/** What is known of a vote, together with what was known before. */
+function merged(vote: SiteVote, known: SiteVote | undefined): SiteVote {
+  if (known === undefined) return vote
+  if (vote.site !== known.site) return displaces(vote, known) ? vote : known
+  const order = compareVotes(vote, known)
+  const until = instant(Math.max(vote.until, known.until))
+  if (order === 0) {
+    const times = [vote.uncontestedUntil, known.uncontestedUntil].filter((time) => time !== undefined)
+    return { ...vote, until, uncontestedUntil: times.length > 0 ? instant(Math.max(...times)) : undefined }
+  }
+  // If the later vote was never delivered, other views may have continued to renew the earlier one.
+  const later = order > 0 ? vote : known
+  return later.uncontestedUntil === undefined ? { ...later, until } : later
+}
+
+function noteVote(step: TicketsStep, message: VoteMessage, uncontestedUntil: Instant | undefined): void {
   const { node, now } = step
   const { ticket, site, number, epoch: at } = message
+  const vote = {
+    site,
+    ...orderOf(message),
+    epoch: at,
+    until: after(now, voteDuration(node)),
+    uncontestedUntil,
+  }
   updateTicket(node, ticket, (state) => ({
     knownEpoch: epoch(Math.max(state.knownEpoch, at)),
     heardEpoch: epoch(Math.max(state.heardEpoch, at)),
     pledgeNumber: Math.max(state.pledgeNumber, number),
-    pledge: displaces(message, state.pledge)
-      ? { site, ...orderOf(message), epoch: at, until: after(now, voteDuration(node)) }
-      : state.pledge,
+    pledge: merged(vote, state.pledge),
   }))
 }
 
@@ -211,6 +250,7 @@ export function adoptVote(
   ticket: Ticket,
   pledge: Omit<DurableVote, "ticket">,
   remaining: Millis,
+  uncontestedUntil?: Instant,
 ): void {
   const { node, now } = step
   const state = node.tickets.get(ticket)
@@ -218,10 +258,11 @@ export function adoptVote(
   const until = after(now, remaining)
   const { site, number, epoch: at } = pledge
   const known = state.pledge
+  const vote = { site, ...orderOf(pledge), epoch: at, until, uncontestedUntil }
+  updateTicket(node, ticket, () => ({ pledge: merged(vote, known) }))
   if (!displaces(pledge, known)) return
   if (known !== undefined && compareVotes(pledge, known) === 0 && known.until >= until) return
   updateTicket(node, ticket, () => ({
-    pledge: { site, ...orderOf(pledge), epoch: at, until },
     pledgeNumber: Math.max(state.pledgeNumber, number),
     knownEpoch: maxEpoch(state.knownEpoch, at),
     heardEpoch: maxEpoch(state.heardEpoch, at),

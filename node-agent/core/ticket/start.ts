@@ -95,7 +95,13 @@ function initialTickets(
           pledge:
             pledge === undefined
               ? undefined
-              : { site: pledge.site, ...orderOf(pledge), epoch: pledge.epoch, until },
+              : {
+                  site: pledge.site,
+                  ...orderOf(pledge),
+                  epoch: pledge.epoch,
+                  until,
+                  uncontestedUntil: undefined,
+                },
           ordering: undefined,
           votes: new Map(),
           droppedAt: undefined,

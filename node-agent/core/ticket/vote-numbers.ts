@@ -38,8 +38,8 @@ export function orderOf({ number, view }: VoteOrder): VoteOrder {
 }
 
 /**
- * A renewed vote keeps its place. A new one comes after all that are known and all that an earlier view can
- * have given. `bound` is the vote that binds the site now.
+ * A renewed vote keeps its place, unless an earlier view may have ordered a later one. A new vote comes after
+ * all that are known and all that an earlier view can have given. `bound` is the vote that binds the site.
  */
 export function orderFor(
   node: TicketsState,
@@ -50,8 +50,18 @@ export function orderFor(
   const { ordering } = state
   if (ordering?.epoch === request.epoch) return orderOf(ordering)
   if (ordering !== undefined) return newOrder(node, state, ordering.number + 1)
-  if (bound?.epoch === request.epoch && bound.number === state.pledgeNumber) return orderOf(bound)
+  const isRenewal = bound?.epoch === request.epoch && bound.number === state.pledgeNumber
+  if (isRenewal && isUncontested(node, bound)) return orderOf(bound)
   return newOrder(node, state, Math.max(state.pledgeNumber + 1, firstNumber(viewOf(node))))
+}
+
+/**
+ * Whether the vote lasted until all earlier views had lost quorum. Otherwise it may have expired at one of
+ * their coordinators, and an absent node may have stored the vote that followed it (SPEC M5).
+ */
+function isUncontested({ view }: TicketsState, { uncontestedUntil }: SiteVote): boolean {
+  if (view === undefined || uncontestedUntil === undefined) return false
+  return uncontestedUntil > Math.max(view.activateAt, view.voice.grantedAt ?? view.activateAt)
 }
 
 function newOrder(node: TicketsState, state: TicketState, number: number): VoteOrder {

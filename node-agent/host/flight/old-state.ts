@@ -126,6 +126,8 @@ const conversions: readonly Conversion[] = [
   { path: "tickets.*", convert: added({ droppedAt: undefined, rest: undefined, nextRest: 0 }) },
   { path: "witness", convert: renamed({ stranger: "unknownWitness", strangerSince: "unknownSince" }) },
   { path: "", convert: added({ relayed: [] }) },
+  { path: "tickets.*.pledge", convert: asUncontested },
+  { path: "", convert: withReceipts },
 ]
 
 /** Modifies `state` in place. `state` comes from a flight record: no keys, functions or cryptography. */
@@ -154,6 +156,17 @@ function renamed(names: Readonly<Record<string, string>>): Conversion["convert"]
   }
 }
 
+/** Older versions do not note when a message arrived, so the last step stands in for it. */
+function withReceipts(state: Fields): void {
+  const messages = ["ring.log.*", "left.messages.*"].flatMap((path) => partsAt([state], path))
+  for (const message of messages) message.receivedAt ??= state.steppedAt
+}
+
+/** Older versions keep the number of every vote that they renew. */
+function asUncontested(part: Fields): void {
+  if (!("uncontestedUntil" in part)) part.uncontestedUntil = part.until
+}
+
 /** Older versions store only the `reason` text. */
 function withCause(part: Fields): void {
   if (typeof part.reason === "string" && !("cause" in part)) part.cause = causeOf({ reason: part.reason })
@@ -166,7 +179,8 @@ function withCause(part: Fields): void {
 function withParsed(name: string): Conversion["convert"] {
   return (part) => {
     const messages = part[name] as readonly OrderedMessage[]
-    if (messages.some((message) => !("parsed" in message))) part[name] = messages.map(logged)
+    if (messages.some((message) => !("parsed" in message)))
+      part[name] = messages.map((message) => logged(message))
   }
 }
 

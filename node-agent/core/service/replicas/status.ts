@@ -148,7 +148,7 @@ function proofStatus(
 
 /**
  * Whether the mark is of a later history than the set, with the leap of a force between their quorum epochs
- * (SPEC FQ3). Half a leap is enough, because the absent nodes may have counted on before they ordered the set.
+ * (SPEC FQ3). Half a leap is enough, because the absent nodes may have counted on before the set was made.
  */
 function isOfUndoneForce(mark: HighWaterMark, set: InSyncSet | undefined): boolean {
   if (set?.history === undefined || mark.history <= set.history) return false

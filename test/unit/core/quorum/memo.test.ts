@@ -76,7 +76,13 @@ describe("adopting", () => {
         {
           ...ticketOf(from),
           pledgeNumber: 4,
-          pledge: { site: siteId("south"), number: 4, epoch: epoch(2), until: at(1) },
+          pledge: {
+            site: siteId("south"),
+            number: 4,
+            epoch: epoch(2),
+            until: at(1),
+            uncontestedUntil: undefined,
+          },
         },
       ],
     ])

@@ -136,7 +136,7 @@ test.each([
   '"text"',
   "report 0 0 x",
   "report 2 2 x",
-  "report 0 99 x",
+  "report 0 999 x",
   "memo a b c",
 ])("[R12] %j is refused", (payload) => expect(parseMessage(payload).kind).toBe("error"))
 

@@ -1,7 +1,7 @@
 /** SPEC M3-M9: a site's vote is bound to one site at a time, for TTL' from each member's latest delivery. */
 import { describe, expect, test } from "vitest"
 import { mergeTickets } from "../../../../node-agent/core/recovery/install.ts"
-import type { Message } from "../../../../node-agent/core/replicated/messages.ts"
+import { type LoggedMessage, logged, type Message } from "../../../../node-agent/core/replicated/messages.ts"
 import {
   adoptVote,
   afterVote,
@@ -30,9 +30,14 @@ const config = configOf("2x2")
 const [north, south] = [siteId("north"), siteId("south")]
 const ttl = (4000 * 1.001) / 0.999
 
-function pledge(site: string, number: number, of: number, from = 3): Message & { readonly kind: "pledge" } {
-  const request = { node: nodeId(from), id: 1 }
+function pledge(site: string, number: number, of: number, asker = 3): Message & { readonly kind: "pledge" } {
+  const request = { node: nodeId(asker), id: 1 }
   return { kind: "pledge", ticket: main, site: siteId(site), number, epoch: epoch(of), request }
+}
+
+/** The entry in the ring's log of a vote that `origin` ordered. */
+function from(origin: number, receivedAt = 1000): LoggedMessage {
+  return logged({ seq: 1, origin: nodeId(origin), payload: "" }, at(receivedAt))
 }
 
 const request = (site: string, of: number) => ({
@@ -46,7 +51,7 @@ const request = (site: string, of: number) => ({
 /** A coordinator with quorum whose site's vote went to `site` at 1000. */
 function bound(site: string, number = 1, of = 1): TestNode {
   const node = nodeInView(config, [1, 2])
-  afterVote(stepAt(node, 1000), nodeId(2), pledge(site, number, of))
+  afterVote(stepAt(node, 1000), from(2), pledge(site, number, of))
   return node
 }
 
@@ -58,20 +63,20 @@ describe("bound", () => {
     expect(voteDuration(node)).toBe(ttl)
     expect(to(node, 1000 + ttl - 0.1)).toBe("south")
     expect(to(node, 1000 + ttl)).toBeUndefined()
-    afterVote(stepAt(node, 5000), nodeId(2), pledge("south", 1, 1))
+    afterVote(stepAt(node, 5000), from(2), pledge("south", 1, 1))
     expect(to(node, 5000 + ttl - 0.1)).toBe("south")
   })
 
   test("[M4] a vote for another site while bound is not sent by its origin, should it ever be ordered", () => {
     const node = bound("south")
-    afterVote(stepAt(node, 2000), nodeId(1), pledge("north", 2, 2))
+    afterVote(stepAt(node, 2000), from(1), pledge("north", 2, 2))
     expect(to(node, 2001)).toBe("south")
     expect(ticketOf(node).pledgeNumber).toBe(2)
   })
 
   test("[M5] a member goes by the number: the origin's clock has judged whether the site was free", () => {
     const node = bound("south")
-    afterVote(stepAt(node, 2000), nodeId(2), pledge("north", 2, 2))
+    afterVote(stepAt(node, 2000), from(2), pledge("north", 2, 2))
     expect(to(node, 2001)).toBe("north")
   })
 
@@ -249,7 +254,7 @@ describe("durable", () => {
 
 describe("merging", () => {
   test.each([
-    { what: "a higher number", number: 5, remaining: 100, expected: { number: 5, until: 2100 } },
+    { what: "a higher number", number: 5, remaining: 100, expected: { number: 5, until: 1000 + ttl } },
     { what: "a lower number", number: 3, remaining: 99_000, expected: { number: 4, until: 1000 + ttl } },
     {
       what: "the same number, a later end",
@@ -329,5 +334,48 @@ describe("given up", () => {
       pledge: undefined,
     })
     expect(north).toBe("north")
+  })
+})
+
+describe("a vote that an absent node may have stored", () => {
+  const vote = { site: south, number: 4, epoch: epoch(2) }
+
+  function renewedAs(node: TestNode): unknown {
+    answerVoteRequest(stepAt(node, 1200), nodeId(3), request("south", 2))
+    return ticketOf(node).ordering?.number
+  }
+
+  test.each([
+    { what: "was received within the TTL", receivedAt: -2999, isKept: true },
+    { what: "was delivered late", receivedAt: -3000, isKept: false },
+  ])("[M5] a renewal of a vote that $what keeps its number: $isKept", ({ receivedAt, isKept }) => {
+    const node = nodeInView(config, [1, 2])
+    afterVote(stepAt(node, 900), from(2, receivedAt), pledge("south", 4, 2))
+    expect(renewedAs(node) === 4).toBe(isKept)
+  })
+
+  test.each([
+    { member: "has delivered it", more: { uncontested: 500 }, isKept: true },
+    { member: "has only revived it", more: {}, isKept: false },
+  ])("[M5] a returning coordinator keeps the number if a member $member: $isKept", ({ more, isKept }) => {
+    const node = nodeInView(config, [1, 2])
+    const numbers = { knownEpoch: 2, heardEpoch: 2, pledgeNumber: 4, releasedEpoch: 0, givenUp: 0, epoch: 0 }
+    const reported = { ticket: main, ...numbers, pledge: { ...vote, remaining: 3000, ...more }, votes: [] }
+    mergeTickets(stepAt(node, 1000), [{ tickets: [reported] } as never], at(900))
+    expect(renewedAs(node) === 4).toBe(isKept)
+  })
+
+  test("[M5] a half of the site is sure of its vote only until its quorum lease ends", () => {
+    const voice = { deadline: at(1500), own: true, epoch: epoch(1), grantedAt: at(1000), waitedOut: true }
+    const node = nodeInView(config, [1], { voice })
+    afterVote(stepAt(node, 1000), from(2), pledge("south", 4, 2))
+    expect(ticketOf(node).pledge?.uncontestedUntil).toBe(1500)
+  })
+
+  test("[M5] an undelivered vote for the same site binds as long as the vote before it", () => {
+    const node = nodeInView(config, [1, 2])
+    voteRecovered(stepAt(node, 1000), pledge("south", 5, 3))
+    adoptVote(stepAt(node, 20_000), main, vote, millis(3000))
+    expect(ticketOf(node).pledge).toMatchObject({ number: 5, until: 23_000 })
   })
 })

@@ -71,7 +71,15 @@ describe("worth a claim", () => {
     {
       what: "its vote is bound to the other",
       node: () =>
-        claimant({ pledge: { site: siteId("south"), number: 1, epoch: epoch(1), until: at(20_001) } }),
+        claimant({
+          pledge: {
+            site: siteId("south"),
+            number: 1,
+            epoch: epoch(1),
+            until: at(20_001),
+            uncontestedUntil: undefined,
+          },
+        }),
       expected: false,
     },
   ])("[M10] $what: $expected", ({ node, expected }) => expect(wants(node())).toBe(expected))
