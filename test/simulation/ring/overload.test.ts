@@ -96,8 +96,8 @@ test("[R20] a node that does not back off, like one of 0.4.0, keeps the joins of
   world.event = (id, happened) => {
     const { node } = world.host(id)
     const isForming = id !== 1 && node?.membership.kind !== "operational"
-    if (node)
-      node.strain = isForming ? { kind: "forming", time: millis(5_000), at: node.steppedAt } : undefined
+    const strain = isForming ? { kind: "forming", time: millis(5_000), at: node?.steppedAt } : undefined
+    if (node) Object.assign(node, { strain })
     event(id, happened)
   }
   const from = world.log.length

@@ -14,8 +14,8 @@ const start = incarnation(1)
 const numbers = (count: number): readonly number[] => Array.from({ length: count }, (_, index) => index + 1)
 
 /** Node 1 in a ring with all others, all of which were heard at 2000. */
-function nodeOf(count: number): TestNode {
-  const node = nodeInView(configOf("1x3", oneSite(count)), numbers(count))
+function nodeOf(count: number, timings = {}): TestNode {
+  const node = nodeInView(configOf("1x3", { ...oneSite(count), timings }), numbers(count))
   for (const links of node.links.peers.values()) Object.assign(links, { heard: at(2000), incarnation: start })
   return node
 }
@@ -138,12 +138,22 @@ describe("[R6] thirty nodes", () => {
   })
 
   test("joins are repeated every 145 ms and kept for four repeats", () => {
-    const node = nodeOf(count)
+    // The back-off begins only after a lease.
+    const node = nodeOf(count, { lease_ms: 800 })
     expect(hear(node, 2, joinOf(count), 2000).nextJoin).toBe(2145)
     hear(node, 3, joinOf(count), 2000 + 580)
     expect(gatherOf(node).joins.size).toBe(2)
     step(node, { kind: "deadline-reached" }, at(2000 + 580 + 145))
     expect([...gatherOf(node).joins.keys()]).toEqual([3])
+  })
+
+  test("[R20] after a lease the repeats slow down, and a join from before that is still dropped", () => {
+    const node = nodeOf(count)
+    hear(node, 2, joinOf(count), 2000)
+    const now = 2000 + node.config.timings.lease + 2 * 145
+    step(node, { kind: "deadline-reached" }, at(now))
+    expect(gatherOf(node).nextJoin).toBe(now + 2 * 145)
+    expect(gatherOf(node).joins.size).toBe(0)
   })
 
   test("[R5] peers that have joined are not probed, and others only after the wait, every 580 ms at most", () => {
