@@ -62,7 +62,7 @@ const changesBesideRenewals = countingChanges({
     requests: true,
     ordering: true,
     pledgeNumber: true,
-    pledge: { number: true, until: true },
+    pledge: { number: true, until: true, uncontestedUntil: true },
     votes: { until: true },
     words: { until: true },
   },

@@ -1,5 +1,5 @@
 /**
- * Lets orders to prepare, start and stop a service overtake log lines, trace and status. These arrive in the
+ * Lets orders to prepare, start and stop a service overtake log lines, trace and state. These arrive in the
  * same chunk, and clients would wait while they are handled. All other messages keep their order.
  */
 import type { ControlEffect, ToControl } from "../messages.ts"

@@ -14,16 +14,16 @@ async function handled(...kinds: readonly string[]): Promise<readonly string[]> 
   return order
 }
 
-it("a start overtakes log lines and the status", async () => {
-  expect(await handled("log", "status", "start-service", "trace")).toEqual([
+it("a start overtakes log lines and the state for the status", async () => {
+  expect(await handled("log", "state", "start-service", "trace")).toEqual([
     "start-service",
     "log",
-    "status",
+    "state",
     "trace",
   ])
 })
 
 it("all other messages keep their order", async () => {
-  const kinds = ["status", "answer", "log", "post-summary", "status", "reconfigure", "start-service", "log"]
+  const kinds = ["state", "answer", "log", "post-summary", "state", "reconfigure", "start-service", "log"]
   expect(await handled(...kinds)).toEqual(kinds)
 })
