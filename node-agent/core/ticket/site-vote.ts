@@ -170,6 +170,10 @@ function merged(vote: SiteVote, known: SiteVote | undefined): SiteVote {
   return later.uncontestedUntil === undefined ? { ...later, until } : later
 }
 
+function isRenewedBy(vote: SiteVote, known: SiteVote | undefined): known is SiteVote {
+  return known?.site === vote.site && compareVotes(vote, known) === 0
+}
+
 function noteVote(step: TicketsStep, message: VoteMessage, uncontestedUntil: Instant | undefined): void {
   const { node, now } = step
   const { ticket, site, number, epoch: at } = message
@@ -184,7 +188,11 @@ function noteVote(step: TicketsStep, message: VoteMessage, uncontestedUntil: Ins
     knownEpoch: epoch(Math.max(state.knownEpoch, at)),
     heardEpoch: epoch(Math.max(state.heardEpoch, at)),
     pledgeNumber: Math.max(state.pledgeNumber, number),
-    pledge: merged(vote, state.pledge),
+    // A renewal binds from now, even if the vote before it had a longer TTL (SPEC LC5.6).
+    pledge: merged(
+      vote,
+      isRenewedBy(vote, state.pledge) ? { ...state.pledge, until: vote.until } : state.pledge,
+    ),
   }))
 }
 
