@@ -54,12 +54,18 @@ function processesFor(kind: "serial" | "disk"): readonly number[] {
 
 const ringOf = async (name: string) => (await lab.presentStatusOf(lab.agent(name))).ring
 
+/** A spare link that got worse three times within a minute must be good for this long before it is `up` again. */
+const flapDamping = 16_000
+
 async function linksAre(...states: readonly string[]): Promise<void> {
   const pattern = new RegExp(`^${states.join()}$`)
   await Promise.all(
     lab.cluster.agents.map((agent) =>
-      lab.statusWhen(agent, `its links are ${states.join()}`, ({ peers }) =>
-        peers.every(({ links }) => pattern.test(links.map(({ state }) => state).join())),
+      lab.statusWhen(
+        agent,
+        `its links are ${states.join()}`,
+        ({ peers }) => peers.every(({ links }) => pattern.test(links.map(({ state }) => state).join())),
+        flapDamping + timeout,
       ),
     ),
   )
@@ -127,6 +133,7 @@ describe("the only network fails", () => {
     await livesOn(2_000, () => void turnCable("noisy"))
     await linksAre("down", "up", "(down|suspect)")
     await livesOn(1_000, () => void turnCable("stalled"))
+    await linksAre("down", "up", "down")
     await turnCable("sound")
     await linksAre("down", "up", "up")
     await livesOn(100, plugNetwork)
