@@ -148,8 +148,13 @@ export class QuorumbeatRing implements RingSystem {
 
 /** A service that is a file: there while it runs. */
 function fileService(nodes: readonly string[], directory: string): ServicePlan {
-  const shell = (command: string) => ["/bin/sh", "-c", `${command} '${directory}'/$QUORUMBEAT_NODE`]
-  const commands = { start: shell(": >"), stop: shell("rm -f"), monitor: shell("test -e") }
+  const file = `'${directory}'/$QUORUMBEAT_NODE`
+  const shell = (command: string) => ["/bin/sh", "-c", command]
+  const commands = {
+    start: shell(`: > ${file}`),
+    stop: shell(`rm -f ${file}`),
+    monitor: shell(`test -e ${file} || exit 7`),
+  }
   const keys = { nodes, proof: "self-lease", self_lease_margin_ms: 50 }
   return { name: serviceName, keys, resources: [{ kind: "command", name: "daemon", ...commands }] }
 }

@@ -91,6 +91,7 @@ export class StatusReporter {
       host: host(),
     }))
     if (isSent) this.#sent = { start, parts }
+    else this.due = after(now, statusDelay)
     this.#rest = isSent ? restOf(node, now) : undefined
     reported(now)
   }

@@ -12,6 +12,7 @@ import type {
   ControlEffect,
   FromControl,
   LogLine,
+  StateReport,
   ToControl,
 } from "../../../../node-agent/host/control/messages.ts"
 import {
@@ -40,6 +41,23 @@ describe("the link to the control process", () => {
     link.answer({ kind: "answer", request: 1, result: { kind: "done", message: "" } })
     expect(child().sent.map((message) => message.kind)).toEqual(["setup", "effect", "answer"])
     expect(link.droppedLines).toBe(2)
+  })
+
+  it("lets one report of the state wait at most, and drops no log line for it", () => {
+    const { link, child } = linked()
+    const state = { kind: "state", changes: "x".repeat(2 * backlogSoft) } as unknown as StateReport
+    const stalled = child()
+    const write = stalled.write.bind(stalled)
+    stalled.write = (text) => {
+      stalled.backlog += text.length
+      write(text)
+    }
+    expect([link.reportState(() => state), link.reportState(() => state)]).toEqual([true, false])
+    link.report({ kind: "log", line: line("one") })
+    expect(stalled.sent.map((message) => message.kind)).toEqual(["setup", "state", "log"])
+    expect(link.droppedLines).toBe(0)
+    stalled.backlog = 0
+    expect(link.reportState(() => state)).toBe(true)
   })
 
   it("kills a control process if too much data waits for it", () => {
