@@ -101,7 +101,7 @@ const credentialQuestion = "File with the operator credential for the witness"
 
 const advice = {
   name: "a name consists of lower-case letters, digits and hyphens",
-  link: "this machine does not have that address",
+  link: "this machine does not have that address; give one of its own, without a port or prefix length",
   address: "expected an unused host address in a network of this machine, with its prefix length",
 } as const
 

@@ -62,16 +62,11 @@ export function refusalOf(
       "settling",
       `leases with the old timings have not expired: try again in ${Math.ceil(elapsed(now, configuration.settledAt) / 1000)} s`,
     )
-  if (stricter(view.standing, standingBy(next, node, view)).kind !== view.standing.kind) {
-    const isAlone = config.nodes.filter(({ site }) => site === node.self.site).length === 1
-    const advice = isAlone
-      ? `give ${node.self.name} votes = 2 in this version, and revert that once the new node is in the ring`
-      : "start the others first, or replace a lost machine with quorumbeat invite --replace NODE"
+  if (!keepsStanding(node, next, view))
     return refused(
       "no-quorum-after",
-      `the current members would have no quorum under the new configuration: ${advice}`,
+      `the current members would have no quorum under the new configuration: ${quorumAdvice(node, next, view)}`,
     )
-  }
   const needsAllSites = change.needsAllSites || bringsBackOtherwise(node, next)
   return (
     refusalOfDestroyed(node, destroyed) ??
@@ -88,6 +83,22 @@ export function refusalOf(
     refusalOfWitness(node, next, view) ??
     refusalOfPartition(node, destroyed)
   )
+}
+
+function keepsStanding(node: ChangeState, next: ClusterConfig, view: View): boolean {
+  return stricter(view.standing, standingBy(next, node, view)).kind === view.standing.kind
+}
+
+function quorumAdvice(node: ChangeState, next: ClusterConfig, view: View): string {
+  const { config, self } = node
+  if (keepsStanding(node, next, { ...view, recordLost: [] })) {
+    const names = config.nodes.filter(({ id }) => view.recordLost.includes(id)).map(({ name }) => name)
+    return `a node that is new or has lost its state gets its vote only after a wait (${names.join(", ")}), so try again shortly`
+  }
+  const isAlone = config.nodes.filter(({ site }) => site === self.site).length === 1
+  return isAlone
+    ? `give ${self.name} votes = 2 in this version, and revert that once the new node is in the ring`
+    : "start the others first, or replace a lost machine with quorumbeat invite --replace NODE"
 }
 
 /** An older agent would ignore the proposal, and lose its membership or its votes (SPEC LC8.8). */

@@ -322,8 +322,8 @@ test.each([
     return view?.members.length === 2 && view.wasQuorate && world.active("ledger").length === 1
   }
   expect(world.runUntil(isBack, 20_000)).toBe(true)
-  expect(apply(world, 1, calmCluster(3, 2, more))).toContain(
-    "would have no quorum under the new configuration",
+  expect(apply(world, 1, calmCluster(3, 2, more))).toMatch(
+    /would have no quorum under the new configuration: .* gets its vote only after a wait/,
   )
   world.run(60_000)
   // It remembers again.

@@ -8,6 +8,7 @@ import type {
 import { withPointers } from "../../../../protocol/configuration/kind.ts"
 import { hasScopes, viewOf } from "../../../../protocol/configuration/scope.ts"
 import { type FaultBound, faultBounds } from "../../../../protocol/proof-sheet/failover.ts"
+import { shortLeaseWarning } from "../../../../protocol/proof-sheet/lease-advice.ts"
 import { checksOn } from "../../../core/step/check.ts"
 import { checkProblems } from "../../../host/control/checks/command.ts"
 import { readSecrets } from "../../../host/control/fence/agent.ts"
@@ -138,6 +139,7 @@ function headlineOf({ config, warnings, machine }: Checked): string {
     ...(names.length === 0
       ? []
       : [`${names.join(", ")} ${names.length === 1 ? "has" : "have"} no automatic failover`]),
+    ...(shortLeaseWarning(config) === undefined ? [] : ["the death of an idle node may restart services"]),
   ]
   const count = warnings.length + (machine ?? []).filter(({ level }) => level === "warning").length
   const warned = count === 0 ? "" : ` (${count} ${count === 1 ? "warning" : "warnings"})`
