@@ -3,7 +3,7 @@
 import { overview } from "./cli/command-line/overview.ts"
 import { report, runForUser } from "./cli/command-line/run.ts"
 import { loadCommand } from "./cli/commands.ts"
-import { exitStatus, expectedFailure, print } from "./processes/output.ts"
+import { exitStatus, expectedFailure, print } from "./host/output.ts"
 
 /** The agent's processes. The agent, its supervisor or `doctor` starts them, so the help omits them. */
 const processes: Readonly<Record<string, (parameters: readonly string[]) => Promise<number>>> = {

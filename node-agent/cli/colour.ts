@@ -3,7 +3,7 @@
  * mark stands for the escape character, so that no escape from a user's text gets through.
  */
 import { printable } from "../../protocol/printable.ts"
-import { textOutput } from "../processes/output.ts"
+import { textOutput } from "../host/output.ts"
 
 /** Parameters of the terminal's "select graphic rendition". */
 const codes = { good: "32", warning: "33", bad: "1;31", strong: "1" } as const

@@ -2,7 +2,7 @@
 
 import { delimiter, join } from "node:path"
 import { recordEpoch } from "../host/files/epoch.ts"
-import { CommandFailure, failure, usageFailure } from "../processes/output.ts"
+import { CommandFailure, failure, usageFailure } from "../host/output.ts"
 import { canRun } from "../resources/interpreter.ts"
 import { command } from "./command-line/parse.ts"
 

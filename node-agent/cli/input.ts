@@ -3,7 +3,7 @@ import { tryOr } from "../../protocol/result.ts"
 import { readBounded } from "../host/files/bounded.ts"
 import { readSecretLine } from "../host/files/key.ts"
 import { decodeLeniently, decodeText } from "../host/files/text.ts"
-import { orFail, usageFailure, valid, warn } from "../processes/output.ts"
+import { orFail, usageFailure, valid, warn } from "../host/output.ts"
 
 export function readInput(path: string): string {
   return valid(decodeText(readBytes(path)), path)

@@ -4,7 +4,7 @@ import { once } from "node:events"
 import { constants } from "node:os"
 import { createInterface } from "node:readline/promises"
 import { codeOf } from "../../protocol/result.ts"
-import { CommandFailure, print, textOutput } from "../processes/output.ts"
+import { CommandFailure, print, textOutput } from "../host/output.ts"
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const
 

@@ -13,7 +13,7 @@ import {
   readSecretLine,
 } from "../host/files/key.ts"
 import { sha256Hex } from "../host/files/toml-file.ts"
-import { exitStatus, succeeded, usageFailure } from "../processes/output.ts"
+import { exitStatus, succeeded, usageFailure } from "../host/output.ts"
 import { noteChange } from "./command-line/outcome.ts"
 import { command } from "./command-line/parse.ts"
 

@@ -4,7 +4,7 @@
  */
 
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import { exitStatus, failure, print, usageFailure } from "../processes/output.ts"
+import { exitStatus, failure, print, usageFailure } from "../host/output.ts"
 import type { Outcome, Part, WhatIfOptions } from "../simulation/what-if.ts"
 import { outcomeWords, partName, readPart } from "../simulation/what-if-words.ts"
 import { command } from "./command-line/parse.ts"

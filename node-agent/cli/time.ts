@@ -1,7 +1,7 @@
 /** Reads times and durations from the command line, and writes times. Errors name the option. */
 import { type WallTime, wallTime } from "../../protocol/units.ts"
 import { wallNow } from "../host/kernel/clock.ts"
-import { usageFailure, warn } from "../processes/output.ts"
+import { usageFailure, warn } from "../host/output.ts"
 
 const day = 86_400_000
 const units: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: day }

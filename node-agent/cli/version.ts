@@ -1,7 +1,7 @@
 /** `quorumbeat version`. */
 
 import packageJson from "../../package.json" with { type: "json" }
-import { exitStatus } from "../processes/output.ts"
+import { exitStatus } from "../host/output.ts"
 import { command } from "./command-line/parse.ts"
 
 export const version = command("version", {

@@ -11,8 +11,8 @@ import { OldAddresses } from "../host/kernel/gate/old-addresses.ts"
 import { findTables } from "../host/kernel/gate/tables.ts"
 import { unmarkedHoldersOf } from "../host/kernel/interface.ts"
 import { loadNative, type Native } from "../host/kernel/native.ts"
+import { exitStatus, failure, print } from "../host/output.ts"
 import { directoriesIn, recordGate } from "./gate-watcher.ts"
-import { exitStatus, failure, print } from "./output.ts"
 
 /** In ms. A gate that stays open for longer is taken to be renewed by another agent. */
 const closingTimeout = 30_000

@@ -1,9 +1,9 @@
 /** The hidden command `quorumbeat control`: the second process of the agent, started by the first. */
 import { fstatSync } from "node:fs"
 import { tryOr } from "../../protocol/result.ts"
-import { runControl } from "../host/control/run.ts"
-import { controlDescriptor } from "../host/control/start.ts"
-import { complain, exitStatus } from "./output.ts"
+import { runControl } from "../control/run.ts"
+import { controlDescriptor } from "../control/start.ts"
+import { complain, exitStatus } from "../host/output.ts"
 
 export async function control(): Promise<number> {
   if (!isSocket(controlDescriptor))

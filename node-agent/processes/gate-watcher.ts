@@ -23,7 +23,7 @@ import {
 import { findTables, generationOf } from "../host/kernel/gate/tables.ts"
 import { loadNative, type Native } from "../host/kernel/native.ts"
 import { NetlinkSocket, netlinkNetfilter } from "../host/kernel/netlink.ts"
-import { exitStatus, print } from "./output.ts"
+import { exitStatus, print } from "../host/output.ts"
 
 interface Directories {
   readonly state: string

@@ -1,7 +1,7 @@
 /** The hidden command `quorumbeat realtime LAUNCH-FILE`: the second stage of `quorumbeat agent`. */
 
-import { LaunchFailure, runRealtime } from "../host/launch.ts"
-import { complain, exitStatus } from "./output.ts"
+import { complain, exitStatus } from "../host/output.ts"
+import { LaunchFailure, runRealtime } from "../realtime/launch.ts"
 
 export async function realtime([file = ""]: readonly string[]): Promise<number> {
   try {

@@ -3,9 +3,9 @@
 import { type Advice, fixOf, remedy } from "../../protocol/remedy.ts"
 import type { FailureForecast } from "../../protocol/verdict.ts"
 import { onThisNode, type Viewpoint } from "../../protocol/verdict.ts"
+import type { StatusAnswer } from "../control/api/local-api.ts"
 import { failoverText } from "../core/forecast/reasons.ts"
 import type { Threat } from "../core/outlook.ts"
-import type { StatusAnswer } from "../host/control/api/local-api.ts"
 import { onlineCommands } from "./advice/advice.ts"
 import type { Problem, Verdict } from "./verdict.ts"
 

@@ -1,5 +1,5 @@
 /** CPU time that the real-time process spends on the largest valid configurations. */
-import { realtimeFlags } from "../../node-agent/host/launch.ts"
+import { realtimeFlags } from "../../node-agent/realtime/launch.ts"
 import { run } from "../support/cluster/child.ts"
 import { inlineToml, largestConfig, relations } from "../support/largest-config.ts"
 import { realTimeWork } from "../unit/core/largest-work.ts"

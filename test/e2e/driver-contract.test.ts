@@ -19,7 +19,7 @@ import type { Reply, Request } from "../support/drivers/control-process.ts"
 import { controlGroup, entries } from "../support/drivers/entries.ts"
 import type { Machine } from "../support/machines/machine.ts"
 import { Machines } from "../support/machines/machines.ts"
-import { clusterConfig, inMilliseconds } from "../unit/host/fixtures.ts"
+import { clusterConfig, inMilliseconds } from "../unit/control/fixtures.ts"
 
 const secret = "hunter2"
 const epoch = "0.0.1.1"

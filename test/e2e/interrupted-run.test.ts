@@ -6,7 +6,7 @@ import { join } from "node:path"
 import { expect, it } from "vitest"
 import { commandLine } from "../support/cluster/child.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
-import { temporaryDirectory } from "../unit/host/fixtures.ts"
+import { temporaryDirectory } from "../unit/control/fixtures.ts"
 
 const timeout = 60_000
 const run = join(import.meta.dirname, "../support/interrupted/run.ts")

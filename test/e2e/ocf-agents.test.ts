@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process"
 import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, onTestFinished, test } from "vitest"
-import { Clones } from "../../node-agent/host/control/services/clones.ts"
+import { Clones } from "../../node-agent/control/services/clones.ts"
 import { OcfAgent } from "../../node-agent/resources/ocf/agent.ts"
 import { checkOcf } from "../../node-agent/resources/ocf/check.ts"
 import type { OcfResource } from "../../node-agent/resources/ocf/description.ts"
@@ -17,7 +17,7 @@ import {
   inMilliseconds,
   serviceOf,
   temporaryDirectory,
-} from "../unit/host/fixtures.ts"
+} from "../unit/control/fixtures.ts"
 
 const heartbeat = `${ocfRoot}/resource.d/heartbeat`
 

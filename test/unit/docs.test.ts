@@ -19,7 +19,7 @@ import { formatRulesError, parseRules } from "../../worker/alerts/rules/rules.ts
 import { accepted, digest, key, type Plain, parse } from "../support/config-builder.ts"
 import { withAddress } from "../support/configurations.ts"
 import { type Block, blocksOf, pages, readPage, textOf } from "../support/pages/pages.ts"
-import { temporaryDirectory } from "./host/fixtures.ts"
+import { temporaryDirectory } from "./control/fixtures.ts"
 import { read, sources } from "./tidy/tree.ts"
 
 const root = join(import.meta.dirname, "../..")

@@ -5,8 +5,8 @@ import { printableJson, withOneLineTexts } from "../../../protocol/printable.ts"
 import { withFileName } from "../../../protocol/released-texts.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
+import { exitStatus, failure, usageFailure } from "../../host/output.ts"
 import { type ApiCall, callWitness, type WitnessApi } from "../../host/witness/api.ts"
-import { exitStatus, failure, usageFailure } from "../../processes/output.ts"
 import {
   action,
   type Description,

@@ -2,10 +2,10 @@
 
 import type { InferOutput } from "valibot"
 import { err, ok, type Result } from "../../../protocol/result.ts"
+import { failure } from "../../host/output.ts"
 import { answers } from "../../host/witness/answers.ts"
 import { askWitness, callWitness, readWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { readAlertFile, rulesBytesMax } from "../../paging/page.ts"
-import { failure } from "../../processes/output.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { readInputLeniently } from "../input.ts"
 

@@ -1,4 +1,6 @@
 /** Formats the witness's answers for `quorumbeat alerts`. */
+
+import { succeeded } from "../../host/output.ts"
 import {
   answers,
   checkAnswer,
@@ -6,7 +8,6 @@ import {
   type IncidentAnswer,
   type SilenceAnswer,
 } from "../../host/witness/answers.ts"
-import { succeeded } from "../../processes/output.ts"
 import type { Rehearsal } from "./dry-run.ts"
 
 type NotificationAnswer = Pick<

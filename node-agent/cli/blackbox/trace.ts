@@ -2,7 +2,7 @@
 import { type Instant, instant, wallTime } from "../../../protocol/units.ts"
 import type { FlightRecord } from "../../host/flight/record.ts"
 import { playSteps } from "../../host/flight/replay.ts"
-import { Tracer } from "../../host/trace.ts"
+import { Tracer } from "../../realtime/trace.ts"
 
 export function* recordedTrace({ segments, heading }: FlightRecord): Generator<string> {
   let now: Instant = instant(0)

@@ -2,7 +2,7 @@
  * What a command has changed, for `--json`. The code that makes a change notes it here, however deep below
  * the command it runs. A command that notes nothing counts as a change, so "unchanged" is never a guess.
  */
-import { printJson, takeWarnings, withTextOnStderr } from "../../processes/output.ts"
+import { printJson, takeWarnings, withTextOnStderr } from "../../host/output.ts"
 
 let changed: boolean | undefined
 let fields: object = {}

@@ -2,7 +2,7 @@
 import { parseArgs } from "node:util"
 import { nearest } from "../../../protocol/configuration/errors.ts"
 import { inWords } from "../../../protocol/wording.ts"
-import { CommandFailure, exitStatus, print, printJson, usageFailure } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, print, printJson, usageFailure } from "../../host/output.ts"
 import { requireAgentAccess } from "../agent-client.ts"
 import {
   action,

@@ -2,7 +2,7 @@
 
 import { constants } from "node:os"
 import { showProgress } from "../../host/kernel/waiting/progress.ts"
-import { complain, exitStatus } from "../../processes/output.ts"
+import { complain, exitStatus } from "../../host/output.ts"
 import { EditFailure } from "../config/text/edit-failure.ts"
 import { failureOf, withAdvice } from "./system-errors.ts"
 

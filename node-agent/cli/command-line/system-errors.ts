@@ -2,7 +2,7 @@
 import { accessSync, constants, existsSync } from "node:fs"
 import { dirname, resolve } from "node:path"
 import { codeOf } from "../../../protocol/result.ts"
-import { CommandFailure, failure } from "../../processes/output.ts"
+import { CommandFailure, failure } from "../../host/output.ts"
 
 export const needsRoot = "this command needs root: run it with sudo"
 

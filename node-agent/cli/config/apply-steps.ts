@@ -9,7 +9,7 @@ import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.t
 import type { NodeStatus } from "../../core/status.ts"
 import { documentOf, readDocument } from "../../host/files/configuration-document.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { CommandFailure, failure, ignoreFailure, print } from "../../processes/output.ts"
+import { CommandFailure, failure, ignoreFailure, print } from "../../host/output.ts"
 import { holderFor } from "../../verdict/in-charge.ts"
 import type { OtherAgent } from "../agent-client.ts"
 import { uninterrupted } from "../interruption.ts"

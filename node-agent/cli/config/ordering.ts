@@ -7,7 +7,7 @@ import type { NodeStatus } from "../../core/status.ts"
 import { documentOf } from "../../host/files/configuration-document.ts"
 import { pollUntil } from "../../host/kernel/waiting/poll.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { failure, print, withNextStep } from "../../processes/output.ts"
+import { failure, print, withNextStep } from "../../host/output.ts"
 import { afterOtherChange, askCore, fetchFreshStatus, fetchStatus, Refusal } from "../agent-client.ts"
 import type { Step } from "./steps.ts"
 

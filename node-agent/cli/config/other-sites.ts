@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NodeStatus } from "../../core/status.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { ignoreFailure, print } from "../../processes/output.ts"
+import { ignoreFailure, print } from "../../host/output.ts"
 import { fetchStatus } from "../agent-client.ts"
 
 /** Time in ms for a site to store a configuration, form a ring and send its next heartbeat. */

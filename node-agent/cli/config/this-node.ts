@@ -8,7 +8,7 @@ import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { fileWithKey } from "../../host/files/node-key-files.ts"
 import { type Advise, loadConfigFile, plainOfText } from "../../host/files/toml-file.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
-import { usageFailure } from "../../processes/output.ts"
+import { usageFailure } from "../../host/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { isDenied, needsRoot } from "../command-line/system-errors.ts"
 

@@ -13,7 +13,7 @@ import { answered, html, isOwnPage, secured } from "../../../worker/dashboard/re
 import type { View } from "../../../worker/dashboard/view.ts"
 import { type Connection, serveWith } from "../../host/http/fetch-handler.ts"
 import { createHttpServer } from "../../host/http/http-server.ts"
-import { CommandFailure, complain, exitStatus, expectedFailure } from "../../processes/output.ts"
+import { CommandFailure, complain, exitStatus, expectedFailure } from "../../host/output.ts"
 import { type Operations, pageWithButton } from "./operations.ts"
 import type { Sessions } from "./sessions.ts"
 import { type LivePage, livePages, type PageName, type Views } from "./views.ts"

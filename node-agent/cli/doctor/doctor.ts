@@ -3,13 +3,7 @@
 import { existsSync } from "node:fs"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import {
-  CommandFailure,
-  exitStatus,
-  expectedFailure,
-  printJson,
-  usageFailure,
-} from "../../processes/output.ts"
+import { CommandFailure, exitStatus, expectedFailure, printJson, usageFailure } from "../../host/output.ts"
 import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
 import { paint, printColoured } from "../colour.ts"

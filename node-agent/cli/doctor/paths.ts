@@ -3,7 +3,7 @@
 import type { NodeConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
 import type { Echo } from "../../core/step/effects.ts"
-import { expectedFailure } from "../../processes/output.ts"
+import { expectedFailure } from "../../host/output.ts"
 import { pingOnce } from "../ping/series.ts"
 import type { Machine } from "./machine.ts"
 

@@ -3,7 +3,7 @@
 import { nearest } from "../../../protocol/configuration/errors.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { catalogue } from "../../../protocol/events/catalogue.ts"
-import { CommandFailure, exitStatus, failure, print } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, failure, print } from "../../host/output.ts"
 import { wordOf } from "../../verdict/advice/advice.ts"
 import { dropped, type Explanation, nothing, unable } from "../../verdict/advice/reasons.ts"
 import { claims, refusals, witness } from "../../verdict/advice/witness-reasons.ts"

@@ -4,7 +4,7 @@
  */
 
 import { ownerIn, recordedCommand } from "../../../protocol/released-texts.ts"
-import type { HistoryEntry } from "../../host/control/history/history.ts"
+import type { HistoryEntry } from "../../control/history/history.ts"
 
 export interface Roles {
   /** Names for what the entry brings about. */

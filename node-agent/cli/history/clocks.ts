@@ -5,7 +5,7 @@
  */
 import { wallTime } from "../../../protocol/units.ts"
 import { spanText } from "../../../worker/dashboard/timeline/words.ts"
-import type { HistoryEntry } from "../../host/control/history/history.ts"
+import type { HistoryEntry } from "../../control/history/history.ts"
 import type { Source } from "./gather.ts"
 
 /** In ms. A node records what another one did up to 200 ms late, so a smaller offset proves nothing. */

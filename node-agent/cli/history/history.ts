@@ -1,7 +1,7 @@
 /** `quorumbeat history`: the history of the cluster as readable text. */
 
 import { oneLine } from "../../../protocol/printable.ts"
-import { exitStatus, print } from "../../processes/output.ts"
+import { exitStatus, print } from "../../host/output.ts"
 import { timeText } from "../../verdict/words.ts"
 import { command } from "../command-line/parse.ts"
 import { readPastTime } from "../time.ts"

@@ -5,7 +5,7 @@
 
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
-import type { HistoryEntry } from "../../host/control/history/history.ts"
+import type { HistoryEntry } from "../../control/history/history.ts"
 import { causesFirst, type Roles, rolesOf } from "./causes.ts"
 import { isFromNode } from "./clocks.ts"
 import type { Source } from "./gather.ts"

@@ -13,7 +13,7 @@ import {
   siteOfNode,
   spansOf,
 } from "../../../worker/dashboard/timeline/model.ts"
-import { observation } from "../../host/control/history/observations.ts"
+import { observation } from "../../control/history/observations.ts"
 import type { Source } from "./gather.ts"
 import type { Change } from "./sentences.ts"
 import {

@@ -2,7 +2,7 @@
 
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { eventSentence } from "../../../protocol/events/display.ts"
-import type { HistoryEntry } from "../../host/control/history/history.ts"
+import type { HistoryEntry } from "../../control/history/history.ts"
 
 export type Change = (HistoryEntry & { readonly kind: "change" })["change"]
 

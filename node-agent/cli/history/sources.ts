@@ -1,8 +1,8 @@
 /** Decides whom `history` and `report` ask: the agent of this machine, the witness, or both. */
 import { existsSync } from "node:fs"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
+import { CommandFailure } from "../../host/output.ts"
 import type { WitnessApi } from "../../host/witness/api.ts"
-import { CommandFailure } from "../../processes/output.ts"
 import { agentOption, fetchConfiguration } from "../agent-client.ts"
 import type { Options, Values } from "../command-line/description.ts"
 import { configOption } from "../paths.ts"

@@ -3,8 +3,8 @@
  * for every setting of the input. Importers run nothing, and put no password into either.
  */
 
-import type { CommandFailure } from "../../processes/output.ts"
-import { usageFailure } from "../../processes/output.ts"
+import type { CommandFailure } from "../../host/output.ts"
+import { usageFailure } from "../../host/output.ts"
 
 /** Keys and values as `cluster.toml` spells them. Keys whose value is `undefined` are left out. */
 export type Table = Readonly<Record<string, unknown>>

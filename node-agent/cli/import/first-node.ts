@@ -8,7 +8,7 @@ import type { NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { shellWord } from "../../../protocol/printable.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
-import { usageFailure } from "../../processes/output.ts"
+import { usageFailure } from "../../host/output.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
 import type { Given } from "../joining/questions.ts"
 

@@ -5,7 +5,7 @@
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { errorText, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
-import { usageFailure } from "../../processes/output.ts"
+import { usageFailure } from "../../host/output.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
 import { hasTerminal } from "../operator/action.ts"
 import { askYesOrNo, sharedDataQuestion } from "../operator/watchdog-risk.ts"

@@ -7,7 +7,7 @@ import type { ClusterConfig, ServiceConfig } from "../../../protocol/configurati
 import { elapsed } from "../../../protocol/units.ts"
 import { checksOf } from "../../core/step/check.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
-import { print } from "../../processes/output.ts"
+import { print } from "../../host/output.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { applyText } from "../config/apply.ts"
 import { pathOf, withVersion } from "../config/text/cluster-text.ts"

@@ -7,7 +7,7 @@ import { createCode, readCode } from "../../host/joining/code.ts"
 import { isNeighbour } from "../../host/joining/discovery/networks.ts"
 import { Responder } from "../../host/joining/discovery/responder.ts"
 import { Search } from "../../host/joining/discovery/search.ts"
-import { failure, print } from "../../processes/output.ts"
+import { failure, print } from "../../host/output.ts"
 import { inviteDefaults } from "./invite.ts"
 
 /** In ms. */

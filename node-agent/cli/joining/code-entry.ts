@@ -7,7 +7,7 @@ import { discoveryPort } from "../../../protocol/configuration/ports.ts"
 import { type CodeKeys, readCode } from "../../host/joining/code.ts"
 import { Responder } from "../../host/joining/discovery/responder.ts"
 import type { JoinServer } from "../../host/joining/server.ts"
-import { print } from "../../processes/output.ts"
+import { print } from "../../host/output.ts"
 
 /** Whether the user can type here. The kernel stops a background job that reads from the terminal. */
 export function canType(): boolean {

@@ -6,7 +6,7 @@ import type { Answer } from "../../host/joining/discovery/messages.ts"
 import { devicesWithoutCarrier } from "../../host/joining/discovery/networks.ts"
 import { Search } from "../../host/joining/discovery/search.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { exitStatus, failure } from "../../processes/output.ts"
+import { exitStatus, failure } from "../../host/output.ts"
 import { command } from "../command-line/parse.ts"
 
 interface Machine {

@@ -19,7 +19,6 @@ import type { NewNode } from "../../host/joining/new-node.ts"
 import type { Admission, Welcome } from "../../host/joining/server.ts"
 import { type Invitation, readToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import {
   exitStatus,
   failure,
@@ -28,7 +27,8 @@ import {
   usageFailure,
   valid,
   withHeadlines,
-} from "../../processes/output.ts"
+} from "../../host/output.ts"
+import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { requireWritable } from "../command-line/system-errors.ts"

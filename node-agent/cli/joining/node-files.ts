@@ -6,7 +6,7 @@ import { createNodeKey, createRingKey, readNodeKey } from "../../host/files/key.
 import { readRingKeys } from "../../host/files/ring-keys.ts"
 import { freshState, replaceState, stateFileName } from "../../host/files/state.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { print, succeeded, valid } from "../../processes/output.ts"
+import { print, succeeded, valid } from "../../host/output.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { noteConfiguration } from "../config/apply.ts"
 

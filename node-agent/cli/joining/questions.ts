@@ -3,9 +3,9 @@ import { addressBytes, parseAddress } from "../../../protocol/configuration/addr
 import { useInNetwork } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import { samePrefix } from "../../host/kernel/interface.ts"
 import type { OwnAddress } from "../../host/kernel/machine-addresses.ts"
+import { print, usageFailure } from "../../host/output.ts"
 import type { WitnessAccess } from "../../host/witness/api.ts"
 import { type Invitation, parseInvitation } from "../../host/witness/invitation.ts"
-import { print, usageFailure } from "../../processes/output.ts"
 
 /** Asks one question and returns the trimmed answer. */
 export type Ask = (question: string) => Promise<string>

@@ -17,7 +17,7 @@ import {
 import type { Path, Welcome } from "../../host/joining/server.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { failure, print, succeeded } from "../../processes/output.ts"
+import { failure, print, succeeded } from "../../host/output.ts"
 import { wanText } from "../config/text/site-text.ts"
 
 /** In ms. */

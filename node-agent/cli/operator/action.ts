@@ -8,7 +8,7 @@ import { printable } from "../../../protocol/printable.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { CommandResult } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
-import { exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, print, usageFailure } from "../../host/output.ts"
 import {
   agentOption,
   commandAgent,

@@ -7,14 +7,7 @@ import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import {
-  type CommandFailure,
-  exitStatus,
-  failure,
-  lineText,
-  print,
-  usageFailure,
-} from "../../processes/output.ts"
+import { type CommandFailure, exitStatus, failure, lineText, print, usageFailure } from "../../host/output.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { resolveAlias } from "../../resources/systemd/systemctl.ts"
 import { agentOption } from "../agent-client.ts"

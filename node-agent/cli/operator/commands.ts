@@ -13,7 +13,7 @@ import {
 } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
-import { usageFailure, warn } from "../../processes/output.ts"
+import { usageFailure, warn } from "../../host/output.ts"
 import { membershipOf } from "../../verdict/membership.ts"
 import { agentOption, withAgent } from "../agent-client.ts"
 import { action, type Description } from "../command-line/description.ts"

@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { ok, reasonOf } from "../../../protocol/result.ts"
-import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import type { StatusAnswer } from "../../control/api/local-api.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../host/output.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { disableUnit } from "../../resources/systemd/systemctl.ts"
 import { fetchConfiguration, fetchFreshStatus, fetchStatus } from "../agent-client.ts"

@@ -1,6 +1,6 @@
 /** Waits until a service that was just added runs, and says where. */
 import { setTimeout as sleep } from "node:timers/promises"
-import { exitStatus, failure, print } from "../../processes/output.ts"
+import { exitStatus, failure, print } from "../../host/output.ts"
 import { whereaboutsIn } from "../../verdict/whereabouts.ts"
 import { freshStatus } from "../config/ordering.ts"
 

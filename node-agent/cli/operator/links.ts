@@ -13,7 +13,7 @@ import {
 } from "../../../protocol/configuration/spare-links.ts"
 import { bracketed } from "../../host/joining/new-node.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
-import { usageFailure } from "../../processes/output.ts"
+import { usageFailure } from "../../host/output.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { command } from "../command-line/parse.ts"
 import { withLinks } from "../config/text/cluster-text.ts"

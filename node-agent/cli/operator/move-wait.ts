@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ServiceEntry } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
-import { CommandFailure, exitStatus, failure, ignoreFailure } from "../../processes/output.ts"
+import { CommandFailure, exitStatus, failure, ignoreFailure } from "../../host/output.ts"
 import { logAdvice } from "../../verdict/advice/advice.ts"
 import { judge } from "../../verdict/verdict.ts"
 import { fetchStatus, withAgent } from "../agent-client.ts"

@@ -2,7 +2,7 @@
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { viewStanding } from "../../../protocol/configuration/votes.ts"
 import type { NodeId } from "../../../protocol/units.ts"
-import { failure, succeeded } from "../../processes/output.ts"
+import { failure, succeeded } from "../../host/output.ts"
 import { type Step, stepsLeft } from "../config/steps.ts"
 import { filesWithoutExtraVotes, withoutNode } from "../config/text/node-text.ts"
 import { type File, stepsThrough } from "../joining/node-steps.ts"

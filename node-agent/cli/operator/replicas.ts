@@ -2,7 +2,7 @@
 import { serviceName } from "../../../protocol/units.ts"
 import type { ServiceEntry } from "../../core/status.ts"
 import { pendingRestart, settingsRejected } from "../../core/step/replica.ts"
-import { exitStatus, failure, print, succeeded, usageFailure } from "../../processes/output.ts"
+import { exitStatus, failure, print, succeeded, usageFailure } from "../../host/output.ts"
 import { dataWords } from "../../verdict/services/copies.ts"
 import { secondText } from "../../verdict/words.ts"
 import { commandAgent, fetchConfiguration } from "../agent-client.ts"

@@ -1,6 +1,6 @@
 /** `quorumbeat key rotate-witness`: switches this cluster to the witness's next key (SPEC LC20). */
 
-import { exitStatus, failure, print } from "../../processes/output.ts"
+import { exitStatus, failure, print } from "../../host/output.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { withWitnessKey } from "../config/text/cluster-text.ts"

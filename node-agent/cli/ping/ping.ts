@@ -10,7 +10,7 @@ import {
 } from "../../../protocol/configuration/spare-links.ts"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { exitStatus, usageFailure } from "../../processes/output.ts"
+import { exitStatus, usageFailure } from "../../host/output.ts"
 import { agentOption, fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { command } from "../command-line/parse.ts"
 import { figuresOf, type LinkFigures } from "./figures.ts"

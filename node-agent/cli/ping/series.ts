@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import type { Echo } from "../../core/step/effects.ts"
-import { failure } from "../../processes/output.ts"
+import { failure } from "../../host/output.ts"
 import { askCore } from "../agent-client.ts"
 import type { Sample } from "./figures.ts"
 

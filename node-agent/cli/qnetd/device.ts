@@ -1,6 +1,6 @@
 /** `quorumbeat qnetd device`: adds the quorum device to Corosync's configuration, updates or removes it. */
 import { err, type Result } from "../../../protocol/result.ts"
-import { exitStatus, print, succeeded, warn } from "../../processes/output.ts"
+import { exitStatus, print, succeeded, warn } from "../../host/output.ts"
 import {
   type CorosyncConfiguration,
   type DeviceSection,

@@ -1,7 +1,7 @@
 /** `quorumbeat qnetd install`: stores a cluster's token on this node, starts the services, and posts once. */
 import { isSameData } from "../../../protocol/canonical.ts"
+import { exitStatus, failure, print, succeeded, valid, warn } from "../../host/output.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
-import { exitStatus, failure, print, succeeded, valid, warn } from "../../processes/output.ts"
 import { witnessKey } from "../../qnetd/host/corosync-conf.ts"
 import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { type Enrolment, readEnrolments, readToken, writeEnrolment } from "../../qnetd/host/enrolment.ts"

@@ -1,8 +1,8 @@
 /** `quorumbeat qnetd register`: registers a Corosync cluster with the witness. */
 import { witnessUrl } from "../../../protocol/configuration/values.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
+import { exitStatus, failure, print, succeeded, usageFailure, valid, warn } from "../../host/output.ts"
 import type { WitnessApi } from "../../host/witness/api.ts"
-import { exitStatus, failure, print, succeeded, usageFailure, valid, warn } from "../../processes/output.ts"
 import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
 import {
   type Enrolment,

@@ -3,7 +3,7 @@
  * Without a shared disk it then resets the node.
  */
 import { existsSync } from "node:fs"
-import { failure } from "../../processes/output.ts"
+import { failure } from "../../host/output.ts"
 import { textOf } from "./route.ts"
 
 /** The defaults of Corosync and of sbd, in seconds. */

@@ -1,7 +1,7 @@
 /** Starts and stops the two services of a node with systemd. */
 import { spawnSync } from "node:child_process"
 import { existsSync, rmSync } from "node:fs"
-import { failure } from "../../processes/output.ts"
+import { failure } from "../../host/output.ts"
 import { noteChange } from "../command-line/outcome.ts"
 
 export const ownService = "quorumbeat-qnetd"

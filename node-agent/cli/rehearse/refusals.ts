@@ -1,6 +1,6 @@
 /** Why a rehearsal does not begin. */
 
-import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import type { StatusAnswer } from "../../control/api/local-api.ts"
 import type { Survey } from "../../preview/rehearsal.ts"
 import { judge, reasonsOf } from "../../verdict/verdict.ts"
 

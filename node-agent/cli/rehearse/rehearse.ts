@@ -1,11 +1,11 @@
 /** `quorumbeat rehearse`: tests failover targets with real switchovers. */
 
 import { reasonOf } from "../../../protocol/result.ts"
-import type { StatusAnswer } from "../../host/control/api/local-api.ts"
-import { lockRehearsal } from "../../host/control/api/rehearsal.ts"
-import type { NodeReport } from "../../host/control/history/answers.ts"
+import type { StatusAnswer } from "../../control/api/local-api.ts"
+import { lockRehearsal } from "../../control/api/rehearsal.ts"
+import type { NodeReport } from "../../control/history/answers.ts"
+import { CommandFailure, exitStatus, failure, print, usageFailure } from "../../host/output.ts"
 import { type Survey, type Trip, tripsOf } from "../../preview/rehearsal.ts"
-import { CommandFailure, exitStatus, failure, print, usageFailure } from "../../processes/output.ts"
 import { duration } from "../../verdict/words.ts"
 import {
   agentOption,

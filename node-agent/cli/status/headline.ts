@@ -1,6 +1,6 @@
 /** The first lines of `quorumbeat status`: the verdict, what is wrong, and the next failure. */
 
-import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import type { StatusAnswer } from "../../control/api/local-api.ts"
 import { joinedProblems } from "../../verdict/findings.ts"
 import { doubtBetweenSites } from "../../verdict/links.ts"
 import { siteLossLines } from "../../verdict/site-loss.ts"

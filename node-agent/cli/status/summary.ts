@@ -4,8 +4,8 @@
  */
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import type { StatusAnswer } from "../../control/api/local-api.ts"
 import type { NodeStatus, ServiceEntry } from "../../core/status.ts"
-import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { explainsOutage, judge, type Verdict } from "../../verdict/verdict.ts"
 import { deferredWords, listOf, shownReason } from "../../verdict/words.ts"
 import { paint } from "../colour.ts"

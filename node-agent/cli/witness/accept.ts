@@ -1,8 +1,8 @@
 /** `quorumbeat witness accept`: trusts a witness that was restored or set up again (SPEC W6, W23). */
 
 import { restored } from "../../core/quorum/witness-trouble.ts"
+import { warn } from "../../host/output.ts"
 import { downNodes } from "../../preview/site-model.ts"
-import { warn } from "../../processes/output.ts"
 import { confirmation, confirmed, coreAction, hasTerminal } from "../operator/action.ts"
 
 export const accept = coreAction({

@@ -1,8 +1,8 @@
 /** Reads the INVITATION argument of a command. */
 import { existsSync, readFileSync } from "node:fs"
 import { readSecret } from "../../host/files/key.ts"
+import { usageFailure, valid } from "../../host/output.ts"
 import { type Invitation, parseInvitation } from "../../host/witness/invitation.ts"
-import { usageFailure, valid } from "../../processes/output.ts"
 import { onTerminal } from "../interruption.ts"
 
 export const invitationNote = `INVITATION is the word that \`quorumbeat witness invite\` prints, a file that contains it, or - for standard input. The last

@@ -1,9 +1,9 @@
 /** The actions of `quorumbeat witness` with which its operator issues, lists and revokes invitations. */
 
+import { exitStatus, succeeded } from "../../host/output.ts"
 import { answers } from "../../host/witness/answers.ts"
 import { callWitness, readWitness } from "../../host/witness/api.ts"
 import { credentialId, requestInvitation } from "../../host/witness/invitation.ts"
-import { exitStatus, succeeded } from "../../processes/output.ts"
 import { timeText } from "../../verdict/words.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"

@@ -5,8 +5,8 @@
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { shellWord } from "../../../protocol/printable.ts"
+import { exitStatus, failure, print, succeeded, warn } from "../../host/output.ts"
 import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
-import { exitStatus, failure, print, succeeded, warn } from "../../processes/output.ts"
 import { action } from "../command-line/description.ts"
 import { confirmation, confirmed } from "../operator/action.ts"
 import { clusterHere, findWitness, witnessOptions } from "./client.ts"

@@ -1,10 +1,10 @@
 /** `quorumbeat witness login` and `logout`: save a credential for later commands, and delete it. */
 
 import { dirname } from "node:path"
+import { exitStatus, print, succeeded, usageFailure, warn } from "../../host/output.ts"
 import { callWitness } from "../../host/witness/api.ts"
 import { acceptInvitation, type Invitation } from "../../host/witness/invitation.ts"
 import { otherKeyAt } from "../../host/witness/keys.ts"
-import { exitStatus, print, succeeded, usageFailure, warn } from "../../processes/output.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
 import { noteFields } from "../command-line/outcome.ts"
 import { configOption } from "../paths.ts"

@@ -5,11 +5,11 @@ import { parseJsonAs } from "../../../protocol/json.ts"
 import { readSecretLine } from "../../host/files/key.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { readOptional } from "../../host/kernel/optional-files.ts"
+import { orFail, usageFailure, valid } from "../../host/output.ts"
 import type { WitnessAccess } from "../../host/witness/api.ts"
 import { parsePublicUrl } from "../../host/witness/own/address.ts"
 import { filesIn } from "../../host/witness/own/directory.ts"
 import { tryWorkerd } from "../../host/witness/workerd.ts"
-import { orFail, usageFailure, valid } from "../../processes/output.ts"
 import type { SavedWitness } from "./saved.ts"
 
 const addressSchema = v.object({

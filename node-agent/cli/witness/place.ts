@@ -1,8 +1,8 @@
 /** The region of a cluster's witness, for the commands that register a cluster. */
 import { oneLine } from "../../../protocol/printable.ts"
 import { locations } from "../../../protocol/witness/place.ts"
+import { failure } from "../../host/output.ts"
 import { placeNote, type RequestedPlace } from "../../host/witness/registration.ts"
-import { failure } from "../../processes/output.ts"
 import type { Options } from "../command-line/description.ts"
 
 export const locationOption = {

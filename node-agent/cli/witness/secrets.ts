@@ -5,7 +5,7 @@
 import { createHash, randomBytes } from "node:crypto"
 import { readSecret } from "../../host/files/key.ts"
 import { meaningfulLines } from "../../host/files/text.ts"
-import { valid, warn } from "../../processes/output.ts"
+import { valid, warn } from "../../host/output.ts"
 
 /** SHA-256 of the operator's credential, in hexadecimal. */
 export function readCredentialDigest(path: string): string {

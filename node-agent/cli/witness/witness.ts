@@ -1,6 +1,7 @@
 /** `quorumbeat witness`: runs a witness, registers a cluster with one, or trusts a new one. */
 
 import { withFileName } from "../../../protocol/released-texts.ts"
+import { exitStatus, failure, print, succeeded } from "../../host/output.ts"
 import type { WitnessApi } from "../../host/witness/api.ts"
 import { fetchKeyUse, otherKeyAt } from "../../host/witness/keys.ts"
 import {
@@ -9,7 +10,6 @@ import {
   moveCluster,
   registerCluster,
 } from "../../host/witness/registration.ts"
-import { exitStatus, failure, print, succeeded } from "../../processes/output.ts"
 import { putRules, readRulesFile } from "../alerts/rules-file.ts"
 import { action, type Options, type Show, type Values } from "../command-line/description.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"

@@ -3,7 +3,7 @@
  * the witness survives a reconnect.
  */
 import { reasonOf } from "../../../protocol/result.ts"
-import type { Log } from "../../host/control/log-writer.ts"
+import type { Log } from "../../control/log-writer.ts"
 import type { CorosyncRing } from "../protocol/options.ts"
 import type { Device } from "../session/session.ts"
 import type { ClosedReason, Connection } from "./connection.ts"

@@ -4,7 +4,7 @@
  */
 import { once } from "node:events"
 import { createServer, type Server, type Socket } from "node:net"
-import type { Log } from "../../host/control/log-writer.ts"
+import type { Log } from "../../control/log-writer.ts"
 import { type RightsClock, wallNow } from "../../host/kernel/clock.ts"
 import { messageBytesMax } from "../protocol/answers.ts"
 import { answerQuery, type Listing } from "../session/listing.ts"

@@ -4,9 +4,9 @@
  */
 import { attempt } from "../../../protocol/result.ts"
 import { elapsed, incarnation, type Millis, nodeId } from "../../../protocol/units.ts"
-import type { Log } from "../../host/control/log-writer.ts"
-import type { ControlEvent } from "../../host/control/messages.ts"
-import { WitnessClient } from "../../host/control/witness/witness-client.ts"
+import type { Log } from "../../control/log-writer.ts"
+import type { ControlEvent } from "../../control/messages.ts"
+import { WitnessClient } from "../../control/witness/witness-client.ts"
 import type { RightsClock } from "../../host/kernel/clock.ts"
 import type { CorosyncRing } from "../protocol/options.ts"
 import type { Device } from "../session/session.ts"

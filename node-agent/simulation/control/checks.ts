@@ -1,4 +1,4 @@
-/** The health checks of the world's machines (SPEC CK). Mirrors host/control/checks/. */
+/** The health checks of the world's machines (SPEC CK). Mirrors control/checks/. */
 import { isSameData } from "../../../protocol/canonical.ts"
 import type { CheckConfig } from "../../../protocol/configuration/cluster.ts"
 import { checksOn, noRuns, type Tally, withRun } from "../../core/step/check.ts"

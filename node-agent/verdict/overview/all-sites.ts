@@ -12,8 +12,8 @@ import type {
   ServiceRow,
   Verdict,
 } from "../../../worker/dashboard/overview.ts"
+import type { SiteReport } from "../../control/api/site-report.ts"
 import type { NodeStatus } from "../../core/status.ts"
-import type { SiteReport } from "../../host/control/api/site-report.ts"
 import { worstAnswer } from "./losses.ts"
 import { named } from "./words.ts"
 

@@ -13,8 +13,8 @@ import type {
   SiteRow,
   Topology,
 } from "../../../worker/dashboard/overview.ts"
+import type { StatusAnswer } from "../../control/api/local-api.ts"
 import type { NodeStatus } from "../../core/status.ts"
-import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { membershipOf } from "../membership.ts"
 import { judge, type Verdict } from "../verdict.ts"
 import { briefOf } from "./brief.ts"

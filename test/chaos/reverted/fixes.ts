@@ -61,7 +61,7 @@ export const fixes: readonly Fix[] = [
     name: "lease-file",
     patches: [
       patch(
-        "node-agent/host/leases.ts",
+        "node-agent/realtime/leases.ts",
         "(files, { config }) => files.configure(leasedServices(config, self)),",
         "() => undefined,",
       ),

@@ -19,7 +19,7 @@ import {
   type Server,
   Writer,
 } from "../../support/postgresql/servers.ts"
-import { inMilliseconds } from "../../unit/host/fixtures.ts"
+import { inMilliseconds } from "../../unit/control/fixtures.ts"
 
 let a1: Server
 let a2: Server

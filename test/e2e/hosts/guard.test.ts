@@ -6,7 +6,7 @@ import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
-import { temporaryDirectory } from "../../unit/host/fixtures.ts"
+import { temporaryDirectory } from "../../unit/control/fixtures.ts"
 
 let workplace: Workplace
 beforeAll(async () => {

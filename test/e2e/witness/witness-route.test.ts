@@ -4,7 +4,7 @@ import { afterAll, expect, it } from "vitest"
 import { markMetric } from "../../../node-agent/host/kernel/interface.ts"
 import { Namespaces } from "../../support/namespaces.ts"
 
-const module = new URL("../../../node-agent/host/control/witness/route.ts", import.meta.url)
+const module = new URL("../../../node-agent/control/witness/route.ts", import.meta.url)
 
 const network = new Namespaces("wrte")
 afterAll(() => network.remove())

@@ -2,9 +2,9 @@
 
 import { describe, expect, test } from "vitest"
 import { currentLines } from "../../../node-agent/cli/explain/service.ts"
+import { checkMetrics } from "../../../node-agent/control/metrics/check-metrics.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
-import { checkMetrics } from "../../../node-agent/host/control/metrics/check-metrics.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { checkProblems } from "../../../node-agent/verdict/services/checks.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"

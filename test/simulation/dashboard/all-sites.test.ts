@@ -2,11 +2,7 @@
 
 import * as v from "valibot"
 import { describe, expect, test } from "vitest"
-import {
-  type SiteReport,
-  siteReport,
-  siteReportSchema,
-} from "../../../node-agent/host/control/api/site-report.ts"
+import { type SiteReport, siteReport, siteReportSchema } from "../../../node-agent/control/api/site-report.ts"
 import { reportAgeMax, withOtherSites } from "../../../node-agent/verdict/overview/all-sites.ts"
 import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"

@@ -1,7 +1,7 @@
 /** The overview of a node says what `judge` and the forecast say, in each state of a simulated cluster. */
 
 import { describe, expect, test } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
 import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
 import { overviewToReport } from "../../../node-agent/verdict/overview/reported.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"

@@ -1,9 +1,9 @@
 /** A marker in the output of each kind of program is followed through real cores, at two sites, into the posts. */
 
 import { expect, it } from "vitest"
+import { redactedEvent, redactedStatus } from "../../../node-agent/control/witness/redaction.ts"
+import { disclosed } from "../../../node-agent/control/witness/with-verdict.ts"
 import type { NodeEvent } from "../../../node-agent/core/step/events.ts"
-import { redactedEvent, redactedStatus } from "../../../node-agent/host/control/witness/redaction.ts"
-import { disclosed } from "../../../node-agent/host/control/witness/with-verdict.ts"
 import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
 import { serviceName, wallTime } from "../../../protocol/units.ts"

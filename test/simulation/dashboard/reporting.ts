@@ -1,9 +1,9 @@
 /** Gives the posts of a simulated cluster their verdicts, as its agents would, and shows them to a witness. */
 
 import { expect } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
-import { redactedStatus } from "../../../node-agent/host/control/witness/redaction.ts"
-import { withOverview, withVerdict } from "../../../node-agent/host/control/witness/with-verdict.ts"
+import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import { redactedStatus } from "../../../node-agent/control/witness/redaction.ts"
+import { withOverview, withVerdict } from "../../../node-agent/control/witness/with-verdict.ts"
 import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
 import { overviewToReport } from "../../../node-agent/verdict/overview/reported.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"

@@ -1,10 +1,10 @@
 /** What the sites make of the faults of pointers (SPEC PT7, PT8). */
 import { expect, test } from "vitest"
+import { pointerMetrics } from "../../../node-agent/control/metrics/pointer-metrics.ts"
 import { heartbeatWith } from "../../../node-agent/core/link/site-messages.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { asciiJson } from "../../../node-agent/core/step/json.ts"
 import type { PointerState } from "../../../node-agent/core/step/pointer.ts"
-import { pointerMetrics } from "../../../node-agent/host/control/metrics/pointer-metrics.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { pointerProblems } from "../../../node-agent/verdict/services/pointers.ts"
 import { frameLimits } from "../../../protocol/frames/frame.ts"

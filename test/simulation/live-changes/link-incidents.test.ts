@@ -1,7 +1,7 @@
 /** [A6.6] What the witness concludes about link incidents from a node's post after a live change. */
 import * as v from "valibot"
 import { expect, test } from "vitest"
-import { withLinks } from "../../../node-agent/host/control/witness/with-verdict.ts"
+import { withLinks } from "../../../node-agent/control/witness/with-verdict.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
 import { registrationOf } from "../../../protocol/configuration/registration.ts"
 import { wallTime } from "../../../protocol/units.ts"

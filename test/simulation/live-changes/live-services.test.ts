@@ -1,7 +1,7 @@
 /** [LC8] Services are added, removed and changed while agents run. */
 import { describe, expect, test } from "vitest"
 import type { Patch } from "../../../node-agent/build.ts"
-import { unprovedStops } from "../../../node-agent/host/control/status/unproved-stops.ts"
+import { unprovedStops } from "../../../node-agent/control/status/unproved-stops.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import {

@@ -1,7 +1,7 @@
 /** Data that went back to a snapshot, with or without the agent's state (SPEC I9). */
 import { expect, test } from "vitest"
+import { replicaRoleOf } from "../../../node-agent/control/health/paths.ts"
 import { type InstanceNote, startTopics } from "../../../node-agent/core/step/replica.ts"
-import { replicaRoleOf } from "../../../node-agent/host/control/health/paths.ts"
 import { contains } from "../../../node-agent/simulation/replicas/writes.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"

@@ -1,7 +1,7 @@
 /** Schedules in which voters of a ticket lose their state or run an older release (SPEC RS26, RS29). */
 
+import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { judge } from "../../../node-agent/verdict/verdict.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"

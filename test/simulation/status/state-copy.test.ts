@@ -3,14 +3,14 @@
  * state. The real reporter and builder run beside each simulated agent.
  */
 import { expect, onTestFinished, test } from "vitest"
+import type { HostStatus, StateReport, StatusReport } from "../../../node-agent/control/messages.ts"
+import { StatusBuilder } from "../../../node-agent/control/status/builder.ts"
+import { StatusReporter } from "../../../node-agent/control/status/reporter.ts"
+import { unprovedStops } from "../../../node-agent/control/status/unproved-stops.ts"
 import type { NodeState } from "../../../node-agent/core/state.ts"
 import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
 import type { NodeEffect } from "../../../node-agent/core/step/effects.ts"
 import { createRandom } from "../../../node-agent/core/step/random.ts"
-import type { HostStatus, StateReport, StatusReport } from "../../../node-agent/host/control/messages.ts"
-import { StatusBuilder } from "../../../node-agent/host/control/status/builder.ts"
-import { StatusReporter } from "../../../node-agent/host/control/status/reporter.ts"
-import { unprovedStops } from "../../../node-agent/host/control/status/unproved-stops.ts"
 import { type Host, localTime } from "../../../node-agent/simulation/machine.ts"
 import type { Cause } from "../../../node-agent/simulation/simulator.ts"
 import { after, type Instant, instant, millis } from "../../../protocol/units.ts"

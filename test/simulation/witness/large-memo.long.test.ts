@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest"
 import { sealedMemoCharactersMax } from "../../../node-agent/core/quorum/envelopes.ts"
 import { piecesMax } from "../../../node-agent/core/replicated/messages.ts"
-import { envelopeKeys } from "../../../node-agent/host/envelope-keys.ts"
+import { envelopeKeys } from "../../../node-agent/realtime/envelope-keys.ts"
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import { memoBytesMax } from "../../../protocol/witness/lease.ts"
 import { service } from "../../support/config-builder.ts"

@@ -1,6 +1,7 @@
 /** What a simulated agent answers when it is asked for its status. */
+
+import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
 import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
-import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import type { World } from "./world.ts"
 

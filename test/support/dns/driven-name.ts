@@ -4,7 +4,7 @@ import { pointerDriverOf } from "../../../node-agent/resources/drivers.ts"
 import type { Attempt } from "../../../node-agent/resources/pointer.ts"
 import { failureOf } from "../../../node-agent/resources/resource.ts"
 import { assert } from "../../../protocol/assert.ts"
-import { clusterConfig } from "../../unit/host/fixtures.ts"
+import { clusterConfig } from "../../unit/control/fixtures.ts"
 import { contextOf, rightOf, signal } from "../driver-context.ts"
 
 export function attemptAt(epoch: string): Attempt {

@@ -3,8 +3,8 @@
  * resource with replicas goes through its keeper, so "running" means that it is the primary.
  */
 import "../runner/keep-compiled.ts"
-import { createKeeper } from "../../../node-agent/host/control/services/replica/keeper.ts"
-import { VerifiedResource } from "../../../node-agent/host/control/services/sequence/verified-resource.ts"
+import { createKeeper } from "../../../node-agent/control/services/replica/keeper.ts"
+import { VerifiedResource } from "../../../node-agent/control/services/sequence/verified-resource.ts"
 import { driverOf } from "../../../node-agent/resources/drivers.ts"
 import { failedCheck, failureOf, type Resource } from "../../../node-agent/resources/resource.ts"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"

@@ -14,7 +14,7 @@ export const longest: readonly string[] = [
   "test/e2e/databases/redis.test.ts",
   "test/simulation/services/outlook.test.ts",
   "test/simulation/forecast/promises.test.ts",
-  "test/unit/host/control/services/sequence.test.ts",
+  "test/unit/control/services/sequence.test.ts",
   "test/simulation/seeds.test.ts",
   "test/simulation/replicas/site-loss.test.ts",
   "test/e2e/postgresql/postgresql-replay.test.ts",

@@ -5,8 +5,8 @@ import type { AddressInfo } from "node:net"
 import { join } from "node:path"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { alerts } from "../../../node-agent/cli/alerts/alerts.ts"
-import { CommandFailure } from "../../../node-agent/processes/output.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { CommandFailure } from "../../../node-agent/host/output.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 async function witness(answer: object) {
   const asked: { readonly method: string; readonly path: string; readonly body: string }[] = []

@@ -4,7 +4,7 @@ import { entriesOf, optionsOf } from "../../../node-agent/cli/command-line/descr
 import { command } from "../../../node-agent/cli/command-line/parse.ts"
 import { loadCommand, loadCommands } from "../../../node-agent/cli/commands.ts"
 import { coreAction } from "../../../node-agent/cli/operator/action.ts"
-import { CommandFailure } from "../../../node-agent/processes/output.ts"
+import { CommandFailure } from "../../../node-agent/host/output.ts"
 
 const commands = await loadCommands()
 const inheritedNames = ["constructor", "__proto__", "toString", "hasOwnProperty"]

@@ -8,7 +8,7 @@ import { Operations } from "../../../node-agent/cli/dashboard/operations.ts"
 import { createDashboard } from "../../../node-agent/cli/dashboard/server.ts"
 import { Sessions } from "../../../node-agent/cli/dashboard/sessions.ts"
 import type { Views } from "../../../node-agent/cli/dashboard/views.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 async function dashboard() {
   const sessions = new Sessions(() => 0, false)

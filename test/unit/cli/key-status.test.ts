@@ -1,10 +1,10 @@
 /** `quorumbeat key status` against a stand-in for an agent's local API. */
 import { expect, it, onTestFinished, vi } from "vitest"
 import { key } from "../../../node-agent/cli/operator/keys.ts"
-import { apiSocketPath, LocalApi } from "../../../node-agent/host/control/api/local-api.ts"
-import type { StatusReport } from "../../../node-agent/host/control/messages.ts"
+import { apiSocketPath, LocalApi } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusReport } from "../../../node-agent/control/messages.ts"
 import { monotonicNow } from "../../../node-agent/host/kernel/clock.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 const nodes = [
   { node: "a1", state: "sends" },

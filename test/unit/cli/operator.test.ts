@@ -4,14 +4,14 @@ import { describe, expect, it, onTestFinished, vi } from "vitest"
 import type { Command } from "../../../node-agent/cli/command-line/parse.ts"
 import { fence, maintenance, node, service, ticket } from "../../../node-agent/cli/operator/commands.ts"
 import { witness } from "../../../node-agent/cli/witness/witness.ts"
+import { apiSocketPath, LocalApi } from "../../../node-agent/control/api/local-api.ts"
+import type { HostStatus } from "../../../node-agent/control/messages.ts"
 import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import type { CommandResult } from "../../../node-agent/core/step/effects.ts"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
-import { apiSocketPath, LocalApi } from "../../../node-agent/host/control/api/local-api.ts"
-import type { HostStatus } from "../../../node-agent/host/control/messages.ts"
 import { monotonicNow } from "../../../node-agent/host/kernel/clock.ts"
-import { CommandFailure } from "../../../node-agent/processes/output.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { CommandFailure } from "../../../node-agent/host/output.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 const status = {
   cluster: "lab",

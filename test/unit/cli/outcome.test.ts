@@ -4,8 +4,8 @@ import { type Description, entriesOf } from "../../../node-agent/cli/command-lin
 import { noteChange, noteFields } from "../../../node-agent/cli/command-line/outcome.ts"
 import { type Command, command } from "../../../node-agent/cli/command-line/parse.ts"
 import { loadCommand, loadCommands } from "../../../node-agent/cli/commands.ts"
-import { print, usageFailure } from "../../../node-agent/processes/output.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { print, usageFailure } from "../../../node-agent/host/output.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 const onlyRead = [
   ...["discover", "config check", "simulate", "status", "check", "explain", "report", "history", "ping"],

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
 import { qnetd } from "../../../node-agent/cli/qnetd/qnetd.ts"
 import { proxmoxGuests } from "../../../node-agent/cli/qnetd/route.ts"
 import { checkSbd } from "../../../node-agent/cli/qnetd/sbd.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 const corosync = `totem {
   cluster_name: office

@@ -4,7 +4,7 @@ import { join } from "node:path"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { readCredentialDigest, readReceiverKeys } from "../../../node-agent/cli/witness/secrets.ts"
 import { sha256Hex } from "../../../node-agent/host/files/toml-file.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 function read<Value>(reader: (path: string) => Value, content: string | Buffer) {
   const path = join(temporaryDirectory(), "secret")

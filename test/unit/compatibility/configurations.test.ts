@@ -11,7 +11,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteLayout, ticketMajority } from "../../../protocol/configuration/votes.ts"
 import { stretched, ticketName } from "../../../protocol/units.ts"
 import { accepted } from "../../support/config-builder.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 import { checksumAdvice, released } from "./released.ts"
 
 const folder = join(released, "configurations")

@@ -7,7 +7,7 @@ import { helpOf } from "../../../node-agent/cli/command-line/help.ts"
 import { loadCommand } from "../../../node-agent/cli/commands.ts"
 import { loadConfigFile } from "../../../node-agent/host/files/toml-file.ts"
 import { accepted } from "../../support/config-builder.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 import { checksumAdvice } from "./released.ts"
 
 const root = join(import.meta.dirname, "../../..")

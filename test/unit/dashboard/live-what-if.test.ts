@@ -3,13 +3,13 @@ import { once } from "node:events"
 import { createServer } from "node:http"
 import { expect, it, onTestFinished } from "vitest"
 import { Views } from "../../../node-agent/cli/dashboard/views.ts"
+import { apiSocketPath } from "../../../node-agent/control/api/local-api.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
-import { apiSocketPath } from "../../../node-agent/host/control/api/local-api.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { whatIfOf } from "../../../worker/dashboard/what-if.ts"
 import { configOf } from "../../support/layouts.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 import { at, nodeInView } from "../core/node-builder.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
 
 it("an open page gets the configuration of a live change", async () => {
   let config = configOf("1x3")

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
 import { askNode } from "../../../node-agent/cli/questions.ts"
-import { apiSocketPath } from "../../../node-agent/host/control/api/local-api.ts"
+import { apiSocketPath } from "../../../node-agent/control/api/local-api.ts"
 import { ok } from "../../../protocol/result.ts"
 
 it("waits for its turn while another question to the node is pending", async () => {

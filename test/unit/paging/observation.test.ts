@@ -6,7 +6,7 @@ import type { ReportedEvent, Summary } from "../../../protocol/witness/summaries
 import { incidentId, type PlacedEvent } from "../../../worker/alerts/incident.ts"
 import { parseConfiguration } from "../../../worker/arbiter/configuration.ts"
 import { newRecord, receive } from "../../../worker/cluster/record.ts"
-import { clusterConfig, summaryOf } from "../host/fixtures.ts"
+import { clusterConfig, summaryOf } from "../control/fixtures.ts"
 
 const now = wallTime(Date.UTC(2040, 0, 1))
 const config = clusterConfig()

@@ -1,8 +1,8 @@
 /** The reference lists each metric with its labels and help. `RECORD=1` writes the tables. */
 import { expect, it } from "vitest"
-import { Counters } from "../../../node-agent/host/control/metrics/counters.ts"
-import type { MetricSources } from "../../../node-agent/host/control/metrics/node-metrics.ts"
-import { agentMetrics } from "../../../node-agent/host/control/metrics/server.ts"
+import { Counters } from "../../../node-agent/control/metrics/counters.ts"
+import type { MetricSources } from "../../../node-agent/control/metrics/node-metrics.ts"
+import { agentMetrics } from "../../../node-agent/control/metrics/server.ts"
 import type { Metric } from "../../../protocol/exposition.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { witnessMetrics } from "../../../worker/http/metrics.ts"

@@ -6,7 +6,7 @@ import { CommandReplica } from "../../../node-agent/resources/command/replica.ts
 import { failedIn } from "../../../node-agent/resources/resource.ts"
 import { adjustedInstant, millis } from "../../../protocol/units.ts"
 import { contextOf, signal } from "../../support/driver-context.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 /** `script` gets the verb and its arguments. */
 function replicaOf(script: string): CommandReplica {

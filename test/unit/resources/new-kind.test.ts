@@ -21,7 +21,7 @@ import { accepted, errorsOf, oneSite, type Plain, parse, sitesOf } from "../../s
 import { apply, calmCluster, change, changeableWorld, tomlOf } from "../../support/configurations.ts"
 import { lockFile } from "../../support/lock-file/description.ts"
 import { lockFileDriver } from "../../support/lock-file/driver.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 // Test files share their modules, so the entries are removed afterwards.
 beforeAll(() => {

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest"
 import { warningsOf } from "../../../node-agent/cli/config/warnings.ts"
-import { gatedServices } from "../../../node-agent/host/gated-services.ts"
+import { gatedServices } from "../../../node-agent/realtime/gated-services.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import {
   accepted,

@@ -13,7 +13,7 @@ import type { Unit } from "../../../node-agent/resources/systemd/systemctl.ts"
 import { millis } from "../../../protocol/units.ts"
 import { contextOf, rightOf, signal } from "../../support/driver-context.ts"
 import { type ShownUnits, showing } from "../../support/drivers/shown-units.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 const limit = millis(400)
 const limits = { startTimeout: limit, stopTimeout: limit, monitorTimeout: limit, monitorInterval: limit }

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { Answers } from "../../support/virtual-ips/answers.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 /** `TIME NODE`, in the order in which they were heard; more can follow. */
 function heard() {

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, test } from "vitest"
 import { keptMark, removeOrphans } from "../../support/runner/orphans.ts"
-import { temporaryDirectory } from "../host/fixtures.ts"
+import { temporaryDirectory } from "../control/fixtures.ts"
 
 test("directories of processes that have exited are removed, unless they are marked to be kept", () => {
   const folder = temporaryDirectory()

@@ -51,7 +51,7 @@ const bannedCalls: readonly {
         "node-agent/cli/config/preview/preflight.ts",
         "node-agent/cli/operator/services.ts",
       ],
-      ...["node-agent/host/control/preflight/check.ts", "node-agent/host/control/services/"],
+      ...["node-agent/control/preflight/check.ts", "node-agent/control/services/"],
     ],
     instead: "planOf, which runs the coordinator's placement",
   },

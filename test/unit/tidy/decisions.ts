@@ -29,9 +29,9 @@ const decisions: readonly Decision[] = [
       // These write the keys, or list the services that refer to another one.
       ...inAgent("cli/import/", "cli/operator/services.ts", "cli/config/apply.ts"),
       // These find the checks to run, and the services that a failed one concerns.
-      ...inAgent("core/step/check.ts", "cli/config/preview/preflight.ts", "host/control/preflight/check.ts"),
+      ...inAgent("core/step/check.ts", "cli/config/preview/preflight.ts", "control/preflight/check.ts"),
       // A companion may provide a resource's files, and a failed check is the FAULT of a notify script.
-      ...inAgent("host/control/services/service.ts", "host/control/services/sequence/notifier.ts"),
+      ...inAgent("control/services/service.ts", "control/services/sequence/notifier.ts"),
     ],
     instead: "planOf",
     copies: [
@@ -48,7 +48,7 @@ const decisions: readonly Decision[] = [
     alsoReadBy: inAgent(
       "cli/config/preview/preflight.ts",
       "cli/joining/fitness.ts",
-      "host/control/fence/same-machine.ts",
+      "control/fence/same-machine.ts",
     ),
     instead: "planOf, or gradeOf for a file",
     copies: [
@@ -64,7 +64,7 @@ const decisions: readonly Decision[] = [
       // This tells an operator that a majority has lost its in-sync sets.
       "node-agent/core/service/replicas/status.ts",
       // These show the number.
-      ...inAgent("cli/config/check/proof-sheet.ts", "host/control/metrics/corosync-metrics.ts"),
+      ...inAgent("cli/config/check/proof-sheet.ts", "control/metrics/corosync-metrics.ts"),
     ],
     instead: "the functions of protocol/configuration/votes.ts that take voters",
     copies: [

@@ -117,16 +117,13 @@ const parts: readonly Part[] = [
     packages: "open",
   },
   ...layersOf("host", "node-agent/host/", host).map((part) =>
-    part.name === "host/control" ? { ...part, mayImport: [...part.mayImport, "resources"] } : part,
+    part.name === "control" ? { ...part, mayImport: [...part.mayImport, "resources"] } : part,
   ),
   { name: "kinds", prefixes: kindFiles, mayImport: allOf("protocol"), packages: "sealed" },
   {
     name: "resources",
     prefixes: ["node-agent/resources/"],
-    mayImport: [
-      ...host.mayImport,
-      ...allOf("host").filter((name) => !["host", "host/control"].includes(name)),
-    ],
+    mayImport: [...host.mayImport, ...allOf("host").filter((name) => !["host", "control"].includes(name))],
     packages: "open",
   },
   ...layersOf("qnetd", "node-agent/qnetd/", qnetd),
@@ -150,7 +147,7 @@ const parts: readonly Part[] = [
   },
   {
     name: "verdict",
-    typesOf: ["host/control", "host/http"],
+    typesOf: ["control", "host/http"],
     prefixes: ["node-agent/verdict/"],
     mayImport: [...allOf("protocol"), ...allOf("core"), "kinds", "preview", "dashboard"],
     packages: "sealed",
@@ -253,7 +250,7 @@ describe("imports", () => {
 
   it.each([
     ["node-agent/processes/control.ts", "../cli/table.ts", "agent may not import cli"],
-    ["node-agent/host/agent.ts", "../cli/table.ts", "host may not import cli"],
+    ["node-agent/realtime/agent.ts", "../cli/table.ts", "host may not import cli"],
     ["node-agent/verdict/verdict.ts", "../cli/table.ts", "verdict may not import cli"],
     ["worker/index.ts", "../node-agent/cli/table.ts", "worker may not import cli"],
     ["node-agent/verdict/verdict.ts", "node:fs", "verdict imports no packages"],

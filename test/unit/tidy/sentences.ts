@@ -12,14 +12,14 @@ const exceptions = [
   ...inFolder("node-agent/cli", "command-line/system-errors", "doctor/checks/interfaces", "explain/messages"),
   ...inFolder("node-agent/cli", "import/pacemaker/xml", "qnetd/running"),
   ...inFolder("node-agent/resources", "dns/name-server", "postgresql/server", "postgresql/standby/rewinding"),
-  ...inFolder("node-agent", "host/control/health-sampler", "verdict/advice/path-advice"),
+  ...inFolder("node-agent", "control/health-sampler", "verdict/advice/path-advice"),
   ...inFolder("worker", "alerts/receivers/pagerduty", "alerts/receivers/telegram", "common/quota-error"),
   "protocol/configuration/toml/advice.ts",
   "node-agent/resources/postgresql/standby/timelines.ts",
   // Marks in stored formats.
   ...inFolder("node-agent", "host/spares/shared-disk", "qnetd/host/corosync-conf"),
   // Withholds from the witness all text but known phrases, because it may quote a program.
-  "node-agent/host/control/witness/redaction.ts",
+  "node-agent/control/witness/redaction.ts",
   // Removes a secret from any text.
   "worker/alert-service/heartbeat.ts",
 ]

@@ -2,7 +2,7 @@
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { fastProfile, linkThresholdsOf } from "../../../../protocol/configuration/profiles.ts"
 import { gateLoss, slowdownMax } from "../../../../protocol/handover.ts"
-import type { Line } from "../../../processes/output.ts"
+import type { Line } from "../../../host/output.ts"
 
 export function profileLines(config: ClusterConfig): readonly string[] {
   const { profile, timings, sites, nodes } = config

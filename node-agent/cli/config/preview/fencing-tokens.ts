@@ -5,8 +5,8 @@ import { kindIn } from "../../../../protocol/configuration/kind.ts"
 import type { SiteId } from "../../../../protocol/units.ts"
 import { ticketStatusOf } from "../../../core/replicated/activation-epoch.ts"
 import type { NodeStatus } from "../../../core/status.ts"
-import type { Line } from "../../../processes/output.ts"
-import { failure } from "../../../processes/output.ts"
+import type { Line } from "../../../host/output.ts"
+import { failure } from "../../../host/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
 
 type Epochs = Pick<NodeStatus, "rights" | "services">

@@ -3,7 +3,7 @@ import { unsafeTransfers } from "../../../../protocol/configuration/change/holdi
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { ServiceName, SiteId } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
-import { failure } from "../../../processes/output.ts"
+import { failure } from "../../../host/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
 import { type Step, stoppable } from "../steps.ts"
 

@@ -1,6 +1,6 @@
 /** Checks of a Corosync node that gets its third vote from `quorumbeat qnetd`. */
 
-import { CommandFailure } from "../../../processes/output.ts"
+import { CommandFailure } from "../../../host/output.ts"
 import { drawbacksOf } from "../../../qnetd/host/device-settings.ts"
 import { Forbidden } from "../../agent-client.ts"
 import { deviceService, ownService } from "../../qnetd/services.ts"

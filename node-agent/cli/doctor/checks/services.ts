@@ -3,7 +3,7 @@ import { virtualIpsOf } from "../../../../protocol/configuration/checks/reserved
 import type { CloneConfig } from "../../../../protocol/configuration/cluster.ts"
 import { withPointers } from "../../../../protocol/configuration/kind.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
-import { fenceProblemsHere } from "../../../host/control/fence/installed.ts"
+import { fenceProblemsHere } from "../../../control/fence/installed.ts"
 import { anyDriverOf } from "../../../resources/drivers.ts"
 import { dropsAllClients, type ReversePath } from "../../../resources/ip/routing.ts"
 import { kinds } from "../../../resources/kinds.ts"

@@ -1,6 +1,6 @@
 /** Serial lines and shared disks. */
 import { isSpareText, linksOf } from "../../../../protocol/configuration/spare-links.ts"
-import type { StatusAnswer } from "../../../host/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../control/api/local-api.ts"
 import { spareAdvice } from "../../../verdict/links.ts"
 import { type Check, type Finding, fail, faultsOr, unknown, warn, withAgent } from "../check.ts"
 

@@ -1,5 +1,5 @@
 /** `quorumbeat import keepalived`. */
-import { usageFailure } from "../../../processes/output.ts"
+import { usageFailure } from "../../../host/output.ts"
 import { action } from "../../command-line/description.ts"
 import { readInputLeniently } from "../../input.ts"
 import { importOptions, ofNode, runImport } from "../report.ts"

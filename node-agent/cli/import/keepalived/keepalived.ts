@@ -1,6 +1,6 @@
 /** Makes a draft and its ledger from the `keepalived.conf` of each node. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
-import { usageFailure } from "../../../processes/output.ts"
+import { usageFailure } from "../../../host/output.ts"
 import {
   type DraftService,
   type GivenLinks,

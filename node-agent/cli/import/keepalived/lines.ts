@@ -4,7 +4,7 @@
  */
 import { dirname, join, relative, resolve } from "node:path"
 import { reasonOf } from "../../../../protocol/result.ts"
-import { CommandFailure } from "../../../processes/output.ts"
+import { CommandFailure } from "../../../host/output.ts"
 import { inputFailure, type LedgerEntry, type Place } from "../draft.ts"
 import { includedFiles, usualDirectory } from "./includes.ts"
 

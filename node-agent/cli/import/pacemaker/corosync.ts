@@ -3,7 +3,7 @@ import { parseAddress } from "../../../../protocol/configuration/address.ts"
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { nameShape } from "../../../../protocol/configuration/values.ts"
 import { bracketed } from "../../../host/joining/new-node.ts"
-import { usageFailure } from "../../../processes/output.ts"
+import { usageFailure } from "../../../host/output.ts"
 import { corosyncLines } from "../../../qnetd/host/corosync-conf.ts"
 import {
   type DraftNode,

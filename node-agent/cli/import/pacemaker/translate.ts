@@ -1,7 +1,7 @@
 /** Makes the draft and the ledger from the texts of corosync.conf and the CIB. Does no I/O. */
 import { hazardRefusals } from "../../../../protocol/configuration/checks/hazards.ts"
 import { readConfigText, sha256Hex } from "../../../host/files/toml-file.ts"
-import { usageFailure } from "../../../processes/output.ts"
+import { usageFailure } from "../../../host/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
 import { type Draft, type GivenLinks, type Imported, notNeeded, reviewsOf } from "../draft.ts"
 import { draftText } from "../draft-text.ts"

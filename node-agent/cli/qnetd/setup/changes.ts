@@ -1,7 +1,7 @@
 import * as v from "valibot"
 import { ok, type Result } from "../../../../protocol/result.ts"
 import { pollUntil } from "../../../host/kernel/waiting/poll.ts"
-import { failure, succeeded } from "../../../processes/output.ts"
+import { failure, succeeded } from "../../../host/output.ts"
 import {
   hasTwoNode,
   readCorosyncConf,

@@ -1,6 +1,6 @@
 /** Removes the quorum device from all nodes of a running cluster. It can be interrupted and repeated. */
 
-import { expectedFailure, failure, print, warn } from "../../../processes/output.ts"
+import { expectedFailure, failure, print, warn } from "../../../host/output.ts"
 import type { CorosyncConfiguration } from "../../../qnetd/host/corosync-conf.ts"
 import { noteChange } from "../../command-line/outcome.ts"
 import { nodesOf } from "./nodes.ts"

@@ -4,7 +4,7 @@
  * confirmed in every running Corosync before the next begins, and the command may be killed at any point.
  */
 
-import { expectedFailure, failure, print, warn } from "../../../processes/output.ts"
+import { expectedFailure, failure, print, warn } from "../../../host/output.ts"
 import { uninterrupted } from "../../interruption.ts"
 import { reloadCorosync } from "../corosync-edit.ts"
 import type { Change } from "./changes.ts"

@@ -5,7 +5,6 @@
  */
 
 import { defaultPaths } from "../../../../protocol/default-paths.ts"
-import { fetchReach, type Invitation, parseInvitation } from "../../../host/witness/invitation.ts"
 import {
   CommandFailure,
   exitStatus,
@@ -15,7 +14,8 @@ import {
   usageFailure,
   valid,
   warn,
-} from "../../../processes/output.ts"
+} from "../../../host/output.ts"
+import { fetchReach, type Invitation, parseInvitation } from "../../../host/witness/invitation.ts"
 import type { CorosyncConfiguration, DeviceSection } from "../../../qnetd/host/corosync-conf.ts"
 import { type Enrolment, writeEnrolment, writeToken } from "../../../qnetd/host/enrolment.ts"
 import { noteFields } from "../../command-line/outcome.ts"

@@ -1,8 +1,8 @@
 /** Finds the Cloudflare account, its workers.dev subdomain, and the witnesses among its Workers. */
 import { randomBytes } from "node:crypto"
 import * as v from "valibot"
+import { print, usageFailure } from "../../../host/output.ts"
 import { objectClass } from "../../../host/witness/embedded.ts"
-import { print, usageFailure } from "../../../processes/output.ts"
 import { type Cloudflare, json } from "./cloudflare.ts"
 
 const accountsPerPage = 50

@@ -1,8 +1,8 @@
 /** `quorumbeat witness deploy check`: checks a running witness, and prints a report. */
 import packageJson from "../../../../package.json" with { type: "json" }
 import { wallNow } from "../../../host/kernel/clock.ts"
+import { exitStatus, usageFailure } from "../../../host/output.ts"
 import { checkWitness, overallResult, throwAwayName } from "../../../host/witness/check/check.ts"
-import { exitStatus, usageFailure } from "../../../processes/output.ts"
 import { action } from "../../command-line/description.ts"
 import { uninterrupted } from "../../interruption.ts"
 import { accessOptions, findOperator } from "../client.ts"

@@ -3,8 +3,8 @@ import { randomBytes } from "node:crypto"
 import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
 import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
+import { CommandFailure, exitStatus, usageFailure } from "../../../host/output.ts"
 import { fetchWitness } from "../../../host/witness/api.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../../../processes/output.ts"
 
 export interface Call {
   /** Completes the sentence "cannot ...". */

@@ -9,7 +9,7 @@ import { dirname, join } from "node:path"
 import { createCredential, createNodeKey, readNodeKey } from "../../../host/files/key.ts"
 import { takeLock } from "../../../host/files/lock.ts"
 import { replaceFileNow } from "../../../host/files/replace.ts"
-import { failure, orFail, succeeded } from "../../../processes/output.ts"
+import { failure, orFail, succeeded } from "../../../host/output.ts"
 import { readSecretInput } from "../../input.ts"
 import { userFile } from "../saved.ts"
 

@@ -5,8 +5,8 @@
  */
 import { createHash } from "node:crypto"
 import { readNodeKey } from "../../../host/files/key.ts"
+import { failure, usageFailure, valid, warn } from "../../../host/output.ts"
 import { fetchKeyUse, fetchWitnessKeys } from "../../../host/witness/keys.ts"
-import { failure, usageFailure, valid, warn } from "../../../processes/output.ts"
 import { readSecretInput } from "../../input.ts"
 import { readReceiverKeys } from "../secrets.ts"
 import { bindingOf, type Worker } from "./account.ts"

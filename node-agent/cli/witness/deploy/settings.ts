@@ -1,7 +1,7 @@
 /** The options of `witness deploy`, and the variables that result from them. */
 import packageJson from "../../../../package.json" with { type: "json" }
 import { jurisdictions } from "../../../../protocol/witness/place.ts"
-import { usageFailure } from "../../../processes/output.ts"
+import { usageFailure } from "../../../host/output.ts"
 import type { Options, Values } from "../../command-line/description.ts"
 import { type Binding, bindingOf, variableOf, type Worker } from "./account.ts"
 

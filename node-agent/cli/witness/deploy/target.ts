@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto"
 import packageJson from "../../../../package.json" with { type: "json" }
-import { failure, usageFailure } from "../../../processes/output.ts"
+import { failure, usageFailure } from "../../../host/output.ts"
 import { findAccount, findWorkers, isWitness, type Worker } from "./account.ts"
 import type { Cloudflare } from "./cloudflare.ts"
 import { Deployment } from "./deployment.ts"

@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline/promises"
 import { Writable } from "node:stream"
 import { meaningfulLines } from "../../../host/files/text.ts"
-import { CommandFailure, print, textOutput, usageFailure } from "../../../processes/output.ts"
+import { CommandFailure, print, textOutput, usageFailure } from "../../../host/output.ts"
 import { readSecretInput } from "../../input.ts"
 
 /** Fills in Cloudflare's form for a new token. */

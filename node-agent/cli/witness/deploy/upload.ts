@@ -7,13 +7,13 @@ import { readdirSync, readFileSync } from "node:fs"
 import { dirname, extname, join } from "node:path"
 import * as v from "valibot"
 import { reasonOf } from "../../../../protocol/result.ts"
+import { failure } from "../../../host/output.ts"
 import {
   compatibilityDate,
   compatibilityFlags,
   findBundle,
   objectClass,
 } from "../../../host/witness/embedded.ts"
-import { failure } from "../../../processes/output.ts"
 import type { Binding, Worker } from "./account.ts"
 import { type Cloudflare, json, multipart, Refusal } from "./cloudflare.ts"
 

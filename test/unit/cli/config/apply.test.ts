@@ -6,14 +6,14 @@ import { join } from "node:path"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { config } from "../../../../node-agent/cli/config/config.ts"
 import { type Note, writeNote } from "../../../../node-agent/cli/config/older-agents.ts"
+import { apiSocketPath, LocalApi } from "../../../../node-agent/control/api/local-api.ts"
+import type { StatusReport } from "../../../../node-agent/control/messages.ts"
 import type { Refusal } from "../../../../node-agent/core/step/effects.ts"
-import { apiSocketPath, LocalApi } from "../../../../node-agent/host/control/api/local-api.ts"
-import type { StatusReport } from "../../../../node-agent/host/control/messages.ts"
 import { loadConfigFile, readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
 import { monotonicNow } from "../../../../node-agent/host/kernel/clock.ts"
 import { serviceName } from "../../../../protocol/units.ts"
 import { accepted, key } from "../../../support/config-builder.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const text = (version: number, nodes: number, more = ""): string => {
   const tables = Array.from(

@@ -4,7 +4,7 @@ import { newClusterText, withNode } from "../../../../node-agent/cli/config/text
 import { withService } from "../../../../node-agent/cli/config/text/service-text.ts"
 import { agreeTo, fitnessFor } from "../../../../node-agent/cli/joining/fitness.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
-import { lineText, print, withHeadlines } from "../../../../node-agent/processes/output.ts"
+import { lineText, print, withHeadlines } from "../../../../node-agent/host/output.ts"
 import { accepted, key } from "../../../support/config-builder.ts"
 
 const read = (text: string) => accepted(readConfigText(text, sha256Hex))

@@ -5,7 +5,7 @@ import { failoverChanges } from "../../../../node-agent/cli/config/preview/next-
 import { findingLines, type NodeFindings } from "../../../../node-agent/cli/config/preview/preflight.ts"
 import { newClusterText, withNode } from "../../../../node-agent/cli/config/text/cluster-text.ts"
 import { withService } from "../../../../node-agent/cli/config/text/service-text.ts"
-import { PreflightAnswers, questionsFor } from "../../../../node-agent/host/control/preflight/questions.ts"
+import { PreflightAnswers, questionsFor } from "../../../../node-agent/control/preflight/questions.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
 import { frameLimits } from "../../../../protocol/frames/frame.ts"
 import { err, ok } from "../../../../protocol/result.ts"

@@ -12,7 +12,7 @@ import {
 } from "../../../../node-agent/cli/joining/site-checks.ts"
 import { documentOf, readDocument } from "../../../../node-agent/host/files/configuration-document.ts"
 import { plainOfText, readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
-import { gatedServices } from "../../../../node-agent/host/gated-services.ts"
+import { gatedServices } from "../../../../node-agent/realtime/gated-services.ts"
 import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import { virtualIpsAt } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"

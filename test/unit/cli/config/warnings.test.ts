@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest"
 import { lowerTokenLines } from "../../../../node-agent/cli/config/preview/fencing-tokens.ts"
 import { warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
 import { ticketName } from "../../../../protocol/units.ts"
-import { clusterConfig } from "../../host/fixtures.ts"
+import { clusterConfig } from "../../control/fixtures.ts"
 
 const address = { kind: "ip", name: "address", address: "10.0.0.60/24" }
 const command = { kind: "command", name: "own", stop: ["/bin/x"], monitor: ["/bin/x"] }

@@ -9,7 +9,7 @@ import { linesOf, rowsOf } from "../../../../node-agent/cli/doctor/doctor.ts"
 import { type Machine, machineAt } from "../../../../node-agent/cli/doctor/machine.ts"
 import { differencesBetween } from "../../../../node-agent/cli/doctor/other-nodes.ts"
 import { pathsOf } from "../../../../node-agent/cli/doctor/paths.ts"
-import type { StatusAnswer } from "../../../../node-agent/host/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../../node-agent/control/api/local-api.ts"
 import { drivers } from "../../../../node-agent/resources/drivers.ts"
 import type { ReversePath } from "../../../../node-agent/resources/ip/routing.ts"
 import { checkUnit } from "../../../../node-agent/resources/systemd/check.ts"
@@ -17,7 +17,7 @@ import { err, ok } from "../../../../protocol/result.ts"
 import { millis } from "../../../../protocol/units.ts"
 import { showing } from "../../../support/drivers/shown-units.ts"
 import { configOf } from "../../../support/layouts.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const config = configOf("1x3")
 const [self] = config.nodes

@@ -6,7 +6,7 @@ import { command } from "../../../../node-agent/cli/command-line/parse.ts"
 import { loadCommand, loadCommands } from "../../../../node-agent/cli/commands.ts"
 import { chosenChecks } from "../../../../node-agent/cli/doctor/doctor.ts"
 import { explanationOf } from "../../../../node-agent/cli/explain/explain.ts"
-import { CommandFailure } from "../../../../node-agent/processes/output.ts"
+import { CommandFailure } from "../../../../node-agent/host/output.ts"
 import {
   commandsIn,
   inserted,

@@ -1,7 +1,7 @@
 /** What happened, from the histories of the nodes, and how the timeline shows it. */
 import { describe, expect, it } from "vitest"
 import { layoutOf, pastOfNodes } from "../../../../node-agent/cli/history/past.ts"
-import { withStatesAt } from "../../../../node-agent/host/control/history/history.ts"
+import { withStatesAt } from "../../../../node-agent/control/history/history.ts"
 import { toHtml } from "../../../../worker/dashboard/html.ts"
 import { timeline } from "../../../../worker/dashboard/pages/timeline.ts"
 import { timelineData, wantedBy } from "../../../../worker/dashboard/timeline/data.ts"

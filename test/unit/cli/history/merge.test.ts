@@ -1,8 +1,8 @@
 /** The histories of several nodes as one list of sentences. */
 import { describe, expect, it } from "vitest"
 import { mergeHistories } from "../../../../node-agent/cli/history/merge.ts"
-import type { HistoryEntry } from "../../../../node-agent/host/control/history/history.ts"
-import type { Transition } from "../../../../node-agent/host/control/transitions.ts"
+import type { HistoryEntry } from "../../../../node-agent/control/history/history.ts"
+import type { Transition } from "../../../../node-agent/control/transitions.ts"
 import { wallTime } from "../../../../protocol/units.ts"
 
 const change = (at: number, what: Transition["what"], from: string, to: string, more = {}): HistoryEntry => ({

@@ -2,7 +2,7 @@
 import type { Source } from "../../../../node-agent/cli/history/gather.ts"
 import { pastOfNodes } from "../../../../node-agent/cli/history/past.ts"
 import type { Change } from "../../../../node-agent/cli/history/sentences.ts"
-import type { HistoryEntry } from "../../../../node-agent/host/control/history/history.ts"
+import type { HistoryEntry } from "../../../../node-agent/control/history/history.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { StartSteps } from "../../../../protocol/events/start-steps.ts"
 import { wallTime } from "../../../../protocol/units.ts"

@@ -4,7 +4,7 @@ import { expect, it, vi } from "vitest"
 import { loadCommand } from "../../../../node-agent/cli/commands.ts"
 import { loadConfigFile } from "../../../../node-agent/host/files/toml-file.ts"
 import { instance } from "../../../support/import/keepalived-files.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const links = ["--link", "a=10.0.0.1", "--link", "b=10.0.0.2"]
 

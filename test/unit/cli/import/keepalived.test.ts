@@ -8,10 +8,10 @@ import { draftText } from "../../../../node-agent/cli/import/draft-text.ts"
 import { importKeepalived } from "../../../../node-agent/cli/import/keepalived/keepalived.ts"
 import { readInput } from "../../../../node-agent/cli/input.ts"
 import { plainOfText, readEditedText } from "../../../../node-agent/host/files/toml-file.ts"
-import { CommandFailure } from "../../../../node-agent/processes/output.ts"
+import { CommandFailure } from "../../../../node-agent/host/output.ts"
 import { wrappedProblems } from "../../../../node-agent/resources/command/wrapped.ts"
 import { instance, sample, spellings } from "../../../support/import/keepalived-files.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const links = new Map([
   ["a1", ["10.9.0.1"]],

@@ -6,7 +6,7 @@ import type { Imported } from "../../../../node-agent/cli/import/draft.ts"
 import { draftText } from "../../../../node-agent/cli/import/draft-text.ts"
 import { decodeText } from "../../../../node-agent/host/files/text.ts"
 import { plainOfText, readEditedText } from "../../../../node-agent/host/files/toml-file.ts"
-import { CommandFailure } from "../../../../node-agent/processes/output.ts"
+import { CommandFailure } from "../../../../node-agent/host/output.ts"
 import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import { hazardRefusals } from "../../../../protocol/configuration/checks/hazards.ts"
 import {

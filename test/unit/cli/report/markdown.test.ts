@@ -4,7 +4,7 @@ import { mergeHistories } from "../../../../node-agent/cli/history/merge.ts"
 import { layoutOf } from "../../../../node-agent/cli/history/past.ts"
 import { type ReportedIncident, reportText } from "../../../../node-agent/cli/report/markdown.ts"
 import { relatedTo } from "../../../../node-agent/cli/report/related.ts"
-import type { HistoryEntry } from "../../../../node-agent/host/control/history/history.ts"
+import type { HistoryEntry } from "../../../../node-agent/control/history/history.ts"
 import { config, event, failover, pastOf, sourcesOf } from "../history/stories.ts"
 
 const since = 100_312

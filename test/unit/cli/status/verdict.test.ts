@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest"
+import type { StatusAnswer } from "../../../../node-agent/control/api/local-api.ts"
 import { type NodeStatus, statusOf } from "../../../../node-agent/core/status.ts"
 import { type Inability, inabilities } from "../../../../node-agent/core/step/obstacle.ts"
-import type { StatusAnswer } from "../../../../node-agent/host/control/api/local-api.ts"
 import { problemOf } from "../../../../node-agent/verdict/findings.ts"
 import { withReasonCodes } from "../../../../node-agent/verdict/older-agents.ts"
 import { judge, reasonsOf as textsOf } from "../../../../node-agent/verdict/verdict.ts"

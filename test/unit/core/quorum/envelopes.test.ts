@@ -1,6 +1,7 @@
 /** Envelopes with the agent's real cryptography, and the floor for memos that do not open. */
 import { randomBytes, randomInt } from "node:crypto"
 import { expect, test } from "vitest"
+import { disclosed } from "../../../../node-agent/control/witness/with-verdict.ts"
 import {
   openReply,
   sealedMemoCharactersMax,
@@ -8,8 +9,7 @@ import {
 } from "../../../../node-agent/core/quorum/envelopes.ts"
 import { isMemoMissing, olderAgents } from "../../../../node-agent/core/quorum/sealing.ts"
 import { encodeMessage, parseMessage, piecesOf } from "../../../../node-agent/core/replicated/messages.ts"
-import { disclosed } from "../../../../node-agent/host/control/witness/with-verdict.ts"
-import { envelopeKeys } from "../../../../node-agent/host/envelope-keys.ts"
+import { envelopeKeys } from "../../../../node-agent/realtime/envelope-keys.ts"
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { documentCharactersMax } from "../../../../protocol/frames/frame.ts"
 import { incarnation, nodeId } from "../../../../protocol/units.ts"

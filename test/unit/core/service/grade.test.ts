@@ -1,10 +1,10 @@
 /** SPEC S21: what fences the old owner of a service, as `status` shows it. */
 import { describe, expect, test } from "vitest"
+import type { StatusAnswer } from "../../../../node-agent/control/api/local-api.ts"
 import { step } from "../../../../node-agent/core/node.ts"
 import type { Cause } from "../../../../node-agent/core/replicated/cause.ts"
 import type { Safety } from "../../../../node-agent/core/service/grade.ts"
 import { statusOf } from "../../../../node-agent/core/status.ts"
-import type { StatusAnswer } from "../../../../node-agent/host/control/api/local-api.ts"
 import { judge, reasonsOf } from "../../../../node-agent/verdict/verdict.ts"
 import { millis, nodeId, serviceName } from "../../../../protocol/units.ts"
 import { node, type Plain, service } from "../../../support/config-builder.ts"

@@ -5,7 +5,7 @@ import { Continuation } from "../../../../node-agent/host/datagrams/continuation
 import { filterSocket, openNativeSocket } from "../../../../node-agent/host/datagrams/native-socket.ts"
 import { passNone } from "../../../../node-agent/host/datagrams/socket-filter.ts"
 import { loadNative } from "../../../../node-agent/host/kernel/native.ts"
-import { eventually, sealedDatagram } from "../fixtures.ts"
+import { eventually, sealedDatagram } from "../../control/fixtures.ts"
 
 const loaded = await loadNative()
 if (loaded.kind === "error") throw new Error(loaded.error)

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
 import { type Floods, Intake, shutTime } from "../../../../node-agent/host/datagrams/intake.ts"
 import { passNone } from "../../../../node-agent/host/datagrams/socket-filter.ts"
 import { adjustedInstant, after, millis } from "../../../../protocol/units.ts"
-import { sealedDatagram } from "../fixtures.ts"
+import { sealedDatagram } from "../../control/fixtures.ts"
 
 beforeEach(() => {
   vi.useFakeTimers()

@@ -16,7 +16,7 @@ import {
   word,
 } from "../../../../node-agent/host/datagrams/socket-filter.ts"
 import { loadNative } from "../../../../node-agent/host/kernel/native.ts"
-import { eventually } from "../fixtures.ts"
+import { eventually } from "../../control/fixtures.ts"
 
 const loaded = await loadNative()
 if (loaded.kind === "error") throw new Error(loaded.error)

@@ -7,7 +7,7 @@ import { Udp } from "../../../../node-agent/host/datagrams/udp.ts"
 import { loadNative, type Native } from "../../../../node-agent/host/kernel/native.ts"
 import type { ClusterConfig, UdpAddress } from "../../../../protocol/configuration/cluster.ts"
 import { adjustedInstant, nodeId, siteId } from "../../../../protocol/units.ts"
-import { clusterConfig, eventually, sealedDatagram } from "../fixtures.ts"
+import { clusterConfig, eventually, sealedDatagram } from "../../control/fixtures.ts"
 
 const loaded = await loadNative()
 if (loaded.kind === "error") throw new Error(loaded.error)

@@ -3,7 +3,7 @@ import { join } from "node:path"
 import { expect, it } from "vitest"
 import { readAuthorities } from "../../../../node-agent/host/files/authorities.ts"
 import { Authority } from "../../../support/equipment/certificates.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 function read(text: string) {
   const path = join(temporaryDirectory(), "ca.pem")

@@ -8,7 +8,7 @@ import { ConfigFile } from "../../../../node-agent/host/files/cluster-toml.ts"
 import { documentOf } from "../../../../node-agent/host/files/configuration-document.ts"
 import { millis } from "../../../../protocol/units.ts"
 import { key } from "../../../support/config-builder.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const textOf = (version: number): string => `cluster = "lab"
 version = ${version}

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { recordEpoch } from "../../../../node-agent/host/files/epoch.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 describe("[H14] an epoch file", () => {
   it("allows the same and higher epochs, and records them before they act", () => {

@@ -11,7 +11,7 @@ import {
 } from "../../../../node-agent/host/files/key.ts"
 import { sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
 import { readKeyRing } from "../../../../worker/alerts/sealing.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 describe("key files", () => {
   it("a node's key is read back with the printed public key", () => {

@@ -25,7 +25,7 @@ import {
 } from "../../../../node-agent/host/files/lease.ts"
 import { monotonicNow } from "../../../../node-agent/host/kernel/clock.ts"
 import { adjustedInstant, after as later, millis, serviceName } from "../../../../protocol/units.ts"
-import { eventually, temporaryDirectory } from "../fixtures.ts"
+import { eventually, temporaryDirectory } from "../../control/fixtures.ts"
 
 const ledger = serviceName("ledger")
 const other = serviceName("other")

@@ -4,7 +4,7 @@ import { closeSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { lockFileName, takeLock } from "../../../../node-agent/host/files/lock.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const lockModule = join(import.meta.dirname, "../../../../node-agent/host/files/lock.ts")
 

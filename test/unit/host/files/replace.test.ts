@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "n
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { type Replacement, replaceFile, replaceFileNow } from "../../../../node-agent/host/files/replace.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const ways: readonly (readonly [string, typeof replaceFile | typeof replaceFileNow])[] = [
   ["blocking", replaceFileNow],

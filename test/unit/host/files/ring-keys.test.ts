@@ -9,7 +9,7 @@ import {
   useNextKey,
   writeNextKey,
 } from "../../../../node-agent/host/files/ring-keys.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const next: RingKey = { id: 2, bytes: new Uint8Array(32).fill(2) }
 

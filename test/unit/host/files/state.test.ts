@@ -24,7 +24,7 @@ import {
   stateFileName,
 } from "../../../../node-agent/host/files/state.ts"
 import { epoch, incarnation, millis, nodeId } from "../../../../protocol/units.ts"
-import { eventually, temporaryDirectory } from "../fixtures.ts"
+import { eventually, temporaryDirectory } from "../../control/fixtures.ts"
 
 describe("loading the durable record", () => {
   it("[D2] a record is read as it was written", async () => {

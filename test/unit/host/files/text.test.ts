@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, test } from "vitest"
 import { readSecretInput } from "../../../../node-agent/cli/input.ts"
-import { readSecrets } from "../../../../node-agent/host/control/fence/agent.ts"
+import { readSecrets } from "../../../../node-agent/control/fence/agent.ts"
 import { documentOfFile, readDocument } from "../../../../node-agent/host/files/configuration-document.ts"
 import {
   createNodeKey,
@@ -13,7 +13,7 @@ import {
 } from "../../../../node-agent/host/files/key.ts"
 import { decodeText } from "../../../../node-agent/host/files/text.ts"
 import { loadConfigFile } from "../../../../node-agent/host/files/toml-file.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const utf16 = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, "utf16le")
 

@@ -17,7 +17,7 @@ import type { ClusterConfig } from "../../../../protocol/configuration/cluster.t
 import { decodeFrame } from "../../../../protocol/frames/frames.ts"
 import { instant, type NodeId, nodeId, serviceName, wallTime } from "../../../../protocol/units.ts"
 import { mergeTraces } from "../../../check-trace/trace-file.ts"
-import { clusterConfig } from "../fixtures.ts"
+import { clusterConfig } from "../../control/fixtures.ts"
 
 const heading = { cluster: "lab", node: "a1", reason: "test", wall: 1_800_000_000_000, monotonic: 5 }
 const resource = {

@@ -6,7 +6,7 @@ import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import type { HttpAnswer } from "../../../../node-agent/host/http/http-post.ts"
 import { Authority } from "../../../support/equipment/certificates.ts"
-import { eventually, temporaryDirectory } from "../fixtures.ts"
+import { eventually, temporaryDirectory } from "../../control/fixtures.ts"
 import { answering, clientWith, listen, NameServer, proxyTo } from "./servers.ts"
 
 /** Each request needs a new connection. */

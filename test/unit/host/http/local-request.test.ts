@@ -3,10 +3,10 @@ import { once } from "node:events"
 import { createServer, type Server } from "node:net"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { fetchConfiguration, fetchFreshStatus } from "../../../../node-agent/cli/agent-client.ts"
-import { apiSocketPath } from "../../../../node-agent/host/control/api/local-api.ts"
+import { apiSocketPath } from "../../../../node-agent/control/api/local-api.ts"
 import { createHttpServer } from "../../../../node-agent/host/http/http-server.ts"
 import { localRequest } from "../../../../node-agent/host/http/local-request.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 /** Resolves with the runtime directory. */
 async function serving(server: Server): Promise<string> {

@@ -12,7 +12,7 @@ import { proxyFor, proxyVariables } from "../../../../node-agent/host/http/proxy
 import { askWitness, fetchWitness } from "../../../../node-agent/host/witness/api.ts"
 import { isPinned, pinOf } from "../../../../node-agent/host/witness/certificate-pin.ts"
 import { Authority } from "../../../support/equipment/certificates.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 import { answering, clientWith, listen, NameServer, proxyTo } from "./servers.ts"
 
 /** A server with a self-signed certificate for no name, which a new witness key vouches for. */

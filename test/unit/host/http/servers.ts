@@ -4,7 +4,7 @@ import { type AddressInfo, connect, type Server, type Socket } from "node:net"
 import { onTestFinished } from "vitest"
 import type { DialerOptions } from "../../../../node-agent/host/http/dialer.ts"
 import { HttpClient, type HttpQuestion, type Lookup } from "../../../../node-agent/host/http/http-post.ts"
-import { inMilliseconds } from "../fixtures.ts"
+import { inMilliseconds } from "../../control/fixtures.ts"
 
 export async function listen(server: Server, host = "127.0.0.1", port = 0) {
   const sockets: Socket[] = []

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from "vitest"
 import { loadNative } from "../../../../node-agent/host/kernel/native.ts"
 import { Orphans } from "../../../../node-agent/host/kernel/orphans.ts"
 import { readStat } from "../../../../node-agent/host/programs/processes.ts"
-import { eventually } from "../fixtures.ts"
+import { eventually } from "../../control/fixtures.ts"
 
 const setChildSubreaper = 36
 

@@ -7,8 +7,8 @@ import { ServiceManager } from "../../../../node-agent/host/kernel/service-manag
 import { type Instant, after as later, millis } from "../../../../protocol/units.ts"
 import { service } from "../../../support/config-builder.ts"
 import { configOf, selfLease } from "../../../support/layouts.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 import { nodeInView } from "../../core/node-builder.ts"
-import { temporaryDirectory } from "../fixtures.ts"
 
 let native: Native
 beforeAll(async () => {

@@ -7,7 +7,7 @@ import { describe, expect, it } from "vitest"
 import { type Native, NativeFailure } from "../../../../node-agent/host/kernel/native.ts"
 import { Watchdog } from "../../../../node-agent/host/kernel/watchdog.ts"
 import { millis } from "../../../../protocol/units.ts"
-import { eventually, temporaryDirectory } from "../fixtures.ts"
+import { eventually, temporaryDirectory } from "../../control/fixtures.ts"
 
 interface Driver {
   readonly options?: number

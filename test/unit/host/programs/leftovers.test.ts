@@ -24,7 +24,7 @@ import {
 } from "../../../../node-agent/host/programs/operation.ts"
 import { isProgramRunning, parseStat, readStat } from "../../../../node-agent/host/programs/processes.ts"
 import { adjustedInstant, millis } from "../../../../protocol/units.ts"
-import { eventually, temporaryDirectory } from "../fixtures.ts"
+import { eventually, temporaryDirectory } from "../../control/fixtures.ts"
 
 describe("operations that a previous control process left behind", () => {
   it("are killed with all their processes", async () => {

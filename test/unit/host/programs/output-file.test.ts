@@ -2,7 +2,7 @@ import { closeSync, openSync, readFileSync, writeSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
 import { OutputFile } from "../../../../node-agent/host/programs/output-file.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 it("a program that exits after its output file was closed does not empty the file that has its descriptor now", () => {
   const directory = temporaryDirectory()

@@ -5,7 +5,7 @@ import { describe, expect, it, vi } from "vitest"
 import { loadNative } from "../../../../node-agent/host/kernel/native.ts"
 import { SharedDisk } from "../../../../node-agent/host/spares/shared-disk.ts"
 import { accepted } from "../../../support/config-builder.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const size = 16 * 1024 * 1024
 const native = accepted(await loadNative())

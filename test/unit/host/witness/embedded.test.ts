@@ -10,7 +10,7 @@ import {
 } from "../../../../node-agent/host/witness/embedded.ts"
 import { registrationOf } from "../../../../protocol/configuration/registration.ts"
 import { parseConfiguration } from "../../../../worker/arbiter/configuration.ts"
-import { clusterConfig } from "../fixtures.ts"
+import { clusterConfig } from "../../control/fixtures.ts"
 
 it("the embedded witness has the same name, class, date and flags as in wrangler.toml", () => {
   const wrangler = readFileSync(join(import.meta.dirname, "../../../../wrangler.toml"), "utf8")

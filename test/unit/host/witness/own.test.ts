@@ -19,7 +19,7 @@ import { createSecrets, filesIn } from "../../../../node-agent/host/witness/own/
 import { CertificateRenewal } from "../../../../node-agent/host/witness/own/renewal.ts"
 import type { Result } from "../../../../protocol/result.ts"
 import { Authority, type ServerCertificate } from "../../../support/equipment/certificates.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 function must<Value>(result: Result<Value, string>): Value {
   if (result.kind === "error") throw new Error(result.error)

@@ -4,7 +4,7 @@ import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { expect, it } from "vitest"
 import { renewRestoreMark } from "../../../../node-agent/host/witness/own/restore-mark.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 it("[W23] restarts are no restore", () => {
   const folder = temporaryDirectory()

@@ -4,7 +4,7 @@ import { join } from "node:path"
 import { expect, it } from "vitest"
 import { requireSupportedMachine } from "../../../../node-agent/cli/witness/own.ts"
 import { findWorkerd, tryWorkerd } from "../../../../node-agent/host/witness/workerd.ts"
-import { temporaryDirectory } from "../fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 function file(text: string): string {
   const path = join(temporaryDirectory(), "file")

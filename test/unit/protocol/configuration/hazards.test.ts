@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest"
 import { warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
 import { obstacleHere } from "../../../../node-agent/core/service/ability.ts"
-import { gatedServices } from "../../../../node-agent/host/gated-services.ts"
+import { gatedServices } from "../../../../node-agent/realtime/gated-services.ts"
 import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import { configChange } from "../../../../protocol/configuration/change/change.ts"
 import { whyDisabled } from "../../../../protocol/configuration/checks/hazards.ts"

@@ -6,7 +6,7 @@ import { CertificateAlert } from "../../../../node-agent/qnetd/host/certificate-
 import { OwnCertificate } from "../../../../node-agent/qnetd/host/own-certificate.ts"
 import { wallTime } from "../../../../protocol/units.ts"
 import { Authority } from "../../../support/equipment/certificates.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const inDays = (days: number) => wallTime(Date.now() + days * 86_400_000)
 

@@ -10,7 +10,7 @@ import {
   writeToken,
 } from "../../../../node-agent/qnetd/host/enrolment.ts"
 import { raiseIncarnation } from "../../../../node-agent/qnetd/host/incarnation.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const enrolment: Enrolment = {
   format: 1,

@@ -15,7 +15,7 @@ import { type ClusterReport, reportOf, summaryOf } from "../../../../node-agent/
 import { openToolSocket } from "../../../../node-agent/qnetd/host/tool-socket.ts"
 import { startVote, step, type VoteEvent } from "../../../../node-agent/qnetd/vote/vote.ts"
 import { incarnation, instant, millis, nodeId, siteId } from "../../../../protocol/units.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 function corosyncConf({ quorum = "", device = "votes: 1", node = "" } = {}) {
   const read = readCorosyncConf(

@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from "vitest"
 import { createNodeKey, readNodeKey } from "../../../../node-agent/host/files/key.ts"
 import { registerCorosync } from "../../../../node-agent/qnetd/host/registration.ts"
 import { keysType } from "../../../../protocol/witness/summaries.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 function newKey() {
   const file = join(temporaryDirectory(), "witness.key")

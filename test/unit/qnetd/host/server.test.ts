@@ -8,7 +8,7 @@ import { RightsClock, rawClock } from "../../../../node-agent/host/kernel/clock.
 import type { Enrolment } from "../../../../node-agent/qnetd/host/enrolment.ts"
 import { QuorumServer } from "../../../../node-agent/qnetd/host/server.ts"
 import { waitFor } from "../../../support/cluster/waiting.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const recorded: readonly { readonly name: string; readonly hex: string }[] = JSON.parse(
   readFileSync(new URL("../../../fixtures/qnetd/messages.json", import.meta.url), "utf8"),

@@ -20,7 +20,7 @@ import type { Enrolment } from "../../../../node-agent/qnetd/host/enrolment.ts"
 import { QuorumServer } from "../../../../node-agent/qnetd/host/server.ts"
 import { type Partition, roleOf } from "../../../../node-agent/qnetd/vote/partition.ts"
 import { waitFor } from "../../../support/cluster/waiting.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 interface Lines {
   readonly quorum?: string

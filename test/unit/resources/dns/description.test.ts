@@ -1,5 +1,5 @@
 import { expect, it } from "vitest"
-import { clusterConfig } from "../../host/fixtures.ts"
+import { clusterConfig } from "../../control/fixtures.ts"
 
 const ip = { kind: "ip", name: "address", address: "10.1.0.50/24" }
 const common = {

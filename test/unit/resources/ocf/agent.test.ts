@@ -5,7 +5,7 @@ import { OcfAgent } from "../../../../node-agent/resources/ocf/agent.ts"
 import { failureOf, neverStarted } from "../../../../node-agent/resources/resource.ts"
 import { millis } from "../../../../protocol/units.ts"
 import { contextOf, rightOf, signal } from "../../../support/driver-context.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 describe("[H7] an OCF agent", () => {
   it("is probed with interval 0 until it was started, and again after its stop", async () => {

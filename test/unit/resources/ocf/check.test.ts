@@ -3,7 +3,7 @@ import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { checkOcf } from "../../../../node-agent/resources/ocf/check.ts"
 import type { OcfResource } from "../../../../node-agent/resources/ocf/description.ts"
-import { clusterConfig, temporaryDirectory } from "../../host/fixtures.ts"
+import { clusterConfig, temporaryDirectory } from "../../control/fixtures.ts"
 
 const address = { kind: "ip", name: "address", address: "10.0.0.60/24" }
 const disk = { kind: "systemd", name: "disk", unit: "srv.mount" }

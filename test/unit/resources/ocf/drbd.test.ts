@@ -5,7 +5,7 @@ import { join } from "node:path"
 import { expect, test } from "vitest"
 import { drbdScript } from "../../../../node-agent/resources/ocf/drbd.ts"
 import { commonScript } from "../../../../node-agent/resources/ocf/scripted.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const settings = "resource data { disk { fencing resource-and-stonith; } net { protocol C; } }"
 

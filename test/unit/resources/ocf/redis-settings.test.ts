@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, test } from "vitest"
 import { readRedisSettings } from "../../../../node-agent/resources/ocf/redis-settings.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 test.each([
   ["requirepass se#same\\n \r\n# requirepass other", "se#same\\n"],

@@ -8,7 +8,7 @@ import type { Instance } from "../../../../node-agent/resources/postgresql/insta
 import type { AskedServer } from "../../../../node-agent/resources/postgresql/standby/lineage.ts"
 import { Work } from "../../../../node-agent/resources/postgresql/work.ts"
 import { contextOf, signal } from "../../../support/driver-context.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const diverged = { kind: "diverged", from: 1 } as const
 const confused = { kind: "confused", from: 1 } as const

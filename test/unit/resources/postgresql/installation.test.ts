@@ -5,7 +5,7 @@ import { dirname, join } from "node:path"
 import { expect, it } from "vitest"
 import { checkInstallation } from "../../../../node-agent/resources/postgresql/check.ts"
 import { installationOf } from "../../../../node-agent/resources/postgresql/installation.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 /** A machine with these files. The path of the data is returned with the places. */
 function machine(files: Readonly<Record<string, string>>) {

@@ -4,7 +4,7 @@ import { userInfo } from "node:os"
 import { join } from "node:path"
 import { expect, it } from "vitest"
 import { editOwned, readOwned, removeOwned } from "../../../../node-agent/resources/postgresql/owner.ts"
-import { temporaryDirectory } from "../../host/fixtures.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const self = { user: userInfo().uid, group: userInfo().gid, name: userInfo().username }
 const other = { user: 65_534, group: 65_534, name: "other" }

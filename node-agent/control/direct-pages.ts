@@ -1,0 +1,226 @@
+/**
+ * Sends the pages that `paging/pager.ts` decides on: reads the alert rules from this node's disk, sends
+ * requests and keeps the timer.
+ *
+ * Runs in the control process, so its problems do not affect the ring. If the rules cannot be read, there are
+ * no pages, but the node runs.
+ */
+import { randomInt } from "node:crypto"
+import { lookup as systemLookup } from "node:dns"
+import { statSync } from "node:fs"
+import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
+import { tryOr } from "../../protocol/result.ts"
+import { after, elapsed, millis, type WallTime, wallTime } from "../../protocol/units.ts"
+import type { NodeStatus } from "../core/status.ts"
+import { readSecret } from "../host/files/key.ts"
+import { HttpClient, type Lookup } from "../host/http/http-post.ts"
+import { monotonicNow, wallNow } from "../host/kernel/clock.ts"
+import { observationOf } from "../paging/observation.ts"
+import {
+  type AlertFile,
+  classify,
+  type HttpAnswer,
+  type HttpRequest,
+  type Notification,
+  type Receiver,
+  readAlertFile,
+  refusedAddress,
+  refusedTarget,
+  requestFor,
+  skipReasonOf,
+  timeoutOf,
+} from "../paging/page.ts"
+import {
+  idlePager,
+  nextDue,
+  type Observation,
+  observe,
+  type Pager,
+  type Result,
+  referenceOf,
+  type Setting,
+  settled,
+  takeDue,
+  withReceivers,
+} from "../paging/pager.ts"
+import type { Log } from "./log-writer.ts"
+
+export interface DirectPagesOptions {
+  readonly config: ClusterConfig
+  /** Alert rules with receivers and their secrets. Only its owner may read the file. */
+  readonly file: string
+  readonly log: Log
+  /** Called with the reason when the file cannot be used. */
+  readonly unusable: (reason: string) => void
+}
+
+/**
+ * Shortest and longest time in ms until the next update. The lower bound prevents a busy loop after a wrong
+ * calculation.
+ */
+const updateSoonestMs = 50
+const updateLatestMs = 60_000
+
+type Due = ReturnType<typeof takeDue>["due"][number]
+
+export class DirectPages {
+  readonly #options: DirectPagesOptions
+  readonly #http = new HttpClient({ lookup: checkedLookup })
+  #config: ClusterConfig
+  #file: AlertFile | undefined
+  #fileSeen = ""
+  #pager: Pager = idlePager
+  #observation: Observation | undefined
+  #timer: NodeJS.Timeout | undefined
+  /**
+   * The wall time at one reading of the monotonic clock, so that a step of the wall clock neither advances
+   * nor delays a page.
+   */
+  #anchor = { wall: wallNow(), at: monotonicNow() }
+  #closed = false
+
+  constructor(options: DirectPagesOptions) {
+    this.#options = options
+    this.#config = options.config
+    this.#readFile()
+  }
+
+  /** Reloads the rules, because they refer to nodes and sites. */
+  configure(config: ClusterConfig): void {
+    this.#config = config
+    this.#fileSeen = ""
+    this.#readFile()
+  }
+
+  /** To be called with each new status of the node, about once a second. */
+  see(status: NodeStatus): void {
+    this.#readFile()
+    if (this.#file === undefined) return
+    this.#observation = observationOf(status, this.#config)
+    this.#update()
+  }
+
+  close(): void {
+    this.#closed = true
+    clearTimeout(this.#timer)
+    this.#http.close()
+  }
+
+  #update(): void {
+    if (this.#closed || this.#observation === undefined || this.#file === undefined) return
+    const { rules, receivers } = this.#file
+    const before = this.#pager.mode
+    if (before === "reachable") this.#anchor = { wall: wallNow(), at: monotonicNow() }
+    const now = this.#now()
+    const setting = { rules, cluster: this.#options.config.name }
+    const pager = observe(this.#pager, this.#observation, setting, now)
+    const next = takeDue(pager, receivers, setting, now)
+    this.#pager = next.pager
+    if (pager.mode !== before) this.#options.log("warn", "direct-paging", { mode: pager.mode })
+    for (const due of next.due) void this.#send(due, setting)
+    clearTimeout(this.#timer)
+    if (this.#pager.mode !== "paging") return
+    const wait = (nextDue(this.#pager, receivers, setting, now) ?? now + updateLatestMs) - now
+    this.#timer = setTimeout(() => this.#update(), Math.min(Math.max(wait, updateSoonestMs), updateLatestMs))
+  }
+
+  async #send(due: Due, setting: Setting): Promise<void> {
+    const { queued, receiver } = due
+    const { notification, rendering } = queued
+    const reference = referenceOf(this.#pager, notification)
+    const startedAt = this.#now()
+    const request = await requestFor(notification, receiver, { now: startedAt, reference, rendering })
+    const answer = request === undefined ? undefined : await this.#ask(request, receiver)
+    if (this.#closed) return
+    const now = this.#now()
+    const outcome = answer && classify(receiver, answer, now)
+    const status = answer?.kind === "answered" ? answer.status : undefined
+    const result: Result = { outcome, status, startedAt, now, chance: randomInt(2 ** 32) / 2 ** 32 }
+    const { pager, ending } = settled(this.#pager, due, result, setting)
+    this.#pager = pager
+    this.#logOutcome(notification, ending, outcome?.reason ?? skipReasonOf(receiver, notification.action))
+    this.#update()
+  }
+
+  #logOutcome(
+    notification: Notification,
+    ending: ReturnType<typeof settled>["ending"],
+    reason: string,
+  ): void {
+    const { receiver, action, incidents } = notification
+    const [lead] = incidents
+    const level = ending === "told" || ending === "not-told" ? "info" : ending === "again" ? "warn" : "error"
+    this.#options.log(level, "page", {
+      receiver,
+      action,
+      incident: lead.id,
+      title: lead.title,
+      ending,
+      reason,
+    })
+  }
+
+  async #ask(request: HttpRequest, receiver: Receiver): Promise<HttpAnswer> {
+    const refused = refusedTarget(request.url)
+    if (refused !== undefined) return { kind: "failed", reason: refused }
+    const answer = await this.#http.ask(request, after(monotonicNow(), millis(timeoutOf(receiver))))
+    return answer.kind === "ok"
+      ? { kind: "answered", ...answer.value }
+      : { kind: "failed", reason: answer.error }
+  }
+
+  /**
+   * Reads the file at the start and after each change, so secrets can be changed without restarting the node.
+   */
+  #readFile(): void {
+    const { file, log, unusable } = this.#options
+    const seen = versionOf(file)
+    if (seen === this.#fileSeen) return
+    this.#fileSeen = seen
+    // The file is optional, and may be created later.
+    if (seen === missing && this.#file === undefined) return
+    const warn = (warning: string): void => log("warn", "alerts-file-doubtful", { file, warning })
+    const text = readSecret(file, warn)
+    const read = text.kind === "ok" ? readAlertFile(text.value, this.#config) : text
+    if (read.kind === "ok") {
+      this.#take(read.value)
+      for (const warning of read.value.warnings) warn(warning)
+    }
+    // Keep the previous rules if there are any.
+    else unusable(read.error)
+  }
+
+  #take(file: AlertFile): void {
+    const previous = this.#file?.receivers ?? []
+    const setting = { rules: file.rules, cluster: this.#options.config.name }
+    this.#pager = withReceivers(this.#pager, previous, file.receivers, { setting, now: this.#now() })
+    this.#file = file
+  }
+
+  #now(): WallTime {
+    return wallTime(this.#anchor.wall + Math.round(elapsed(this.#anchor.at, monotonicNow())))
+  }
+}
+
+/**
+ * Returns only addresses that a page may go to. A name may resolve to other addresses between a separate
+ * check and the connection.
+ */
+export const checkedLookup: Lookup = (hostname, options, callback) => {
+  systemLookup(hostname, { ...options, all: true }, (error, addresses) => {
+    if (error !== null) return callback(error, [])
+    const allowed = addresses.filter(({ address }) => refusedAddress(address) === undefined)
+    const [first] = allowed
+    if (first === undefined) return callback(new Error(`${hostname} resolves to no allowed address`), [])
+    if (options.all === true) callback(null, allowed)
+    else callback(null, first.address, first.family)
+  })
+}
+
+const missing = "none"
+
+function versionOf(file: string): string {
+  // An agent that is not root may not be allowed to look into the default directory.
+  const found = tryOr(() => statSync(file, { throwIfNoEntry: false }), undefined)
+  return found === undefined ? missing : `${found.ino} ${found.mtimeMs} ${found.size} ${found.mode}`
+}

@@ -1,0 +1,121 @@
+/**
+ * Watches for ways in which a service with `proof = "gate"` could act behind a closed gate (SPEC GB). The
+ * other nodes would not wait for such a service to stop, so this node does not run it.
+ */
+import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { gatedOf } from "../../../protocol/configuration/kind.ts"
+import type { Obstacle } from "../../core/step/obstacle.ts"
+import { leaseFilePath } from "../../host/files/lease.ts"
+import { flowtableNames } from "../../host/kernel/flowtables.ts"
+import { loadNative } from "../../host/kernel/native.ts"
+import {
+  findSocketUser,
+  type ProcessMarks,
+  type SocketUser,
+  ungatedSockets,
+} from "../../host/programs/ungated-sockets.ts"
+import { kindOf, kinds } from "../../resources/kinds.ts"
+import type { ControlEvent } from "../messages.ts"
+import { atNextTick } from "../services/ticks.ts"
+
+/** In ms. */
+const checkInterval = 1_000
+
+/**
+ * Processes are searched when the node's sockets change. The next check searches again, because a daemon that
+ * forks can escape one search. So does one check in this many, because a socket can be passed on.
+ */
+const checksPerSearch = 60
+
+const socketNames = { packet: "a packet socket", xdp: "an XDP socket", dhcp: "a DHCP server socket" }
+
+export class GateBypass {
+  readonly #service: ServiceConfig
+  readonly #marks: ProcessMarks
+  /** A flowtable takes only forwarded connections, so it does not affect the port of a database. */
+  readonly #isForwardable: boolean
+  readonly #emit: (event: ControlEvent) => void
+  /** Outlasts the stop, because another start would open the socket again. */
+  #user: SocketUser | undefined
+  #sockets = ""
+  #unchangedChecks = 0
+  #cancelNext: (() => void) | undefined
+  /** Incremented by `end`, so that the result of a check in progress is dropped. */
+  #round = 0
+  /** The result of the latest check. In maintenance the service keeps running with it. */
+  found: Obstacle | undefined
+
+  constructor(service: ServiceConfig, runtimeDirectory: string, emit: (event: ControlEvent) => void) {
+    const programs = service.resources.filter((each) => kindOf(each).endsWith === "node")
+    this.#service = service
+    this.#emit = emit
+    this.#isForwardable = !gatedOf(service, kinds).every((gated) => "port" in gated)
+    this.#marks = {
+      leaseFile: leaseFilePath(runtimeDirectory, service.name),
+      resources: programs.map(({ name }) => name),
+      units: programs.flatMap((each) => kindOf(each).software?.(each).units ?? []),
+    }
+  }
+
+  async obstacle(): Promise<Obstacle | undefined> {
+    if (this.#user === undefined) return this.#isForwardable ? await flowtableObstacle() : undefined
+    const { program, socket } = this.#user
+    return {
+      cause: "ungated-socket",
+      detail: `${program} uses ${socketNames[socket]}, which the gate cannot fence`,
+    }
+  }
+
+  /** Checks the running service now, and then periodically. */
+  begin(): void {
+    this.end()
+    this.#sockets = ""
+    void this.#check(this.#round)
+  }
+
+  end(): void {
+    this.#round += 1
+    this.#cancelNext?.()
+    this.found = undefined
+  }
+
+  /** Allows another start, after an operator has changed the program's own configuration. */
+  forget(): void {
+    this.#user = undefined
+    this.#sockets = ""
+  }
+
+  async #check(round: number): Promise<void> {
+    const user = await this.#search()
+    if (round !== this.#round) return
+    this.#user = user
+    const obstacle = await this.obstacle()
+    if (round !== this.#round) return
+    this.found = obstacle
+    this.#cancelNext = atNextTick(checkInterval, () => void this.#check(round))
+    if (obstacle === undefined) return
+    const { name: service, resources } = this.#service
+    const resource = this.#marks.resources[0] ?? resources[0]?.name ?? ""
+    this.#emit({ kind: "service-died", service, resource, reason: obstacle.detail, obstacle })
+  }
+
+  async #search(): Promise<SocketUser | undefined> {
+    if (this.#marks.resources.length === 0) return undefined
+    const sockets = ungatedSockets()
+    const text = JSON.stringify(sockets)
+    this.#unchangedChecks = text === this.#sockets ? this.#unchangedChecks + 1 : 0
+    this.#sockets = text
+    if (this.#unchangedChecks > 0 && this.#unchangedChecks % checksPerSearch !== 1) return this.#user
+    const native = await loadNative()
+    // Without the C library there is no gate, and the core stops the service.
+    return native.kind === "ok" ? await findSocketUser(native.value, sockets, this.#marks) : undefined
+  }
+}
+
+async function flowtableObstacle(): Promise<Obstacle | undefined> {
+  const native = await loadNative()
+  const [name] = native.kind === "ok" ? flowtableNames(native.value) : []
+  return name === undefined
+    ? undefined
+    : { cause: "flowtable", detail: `the flowtable ${name} bypasses the gate` }
+}

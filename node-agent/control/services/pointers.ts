@@ -1,0 +1,84 @@
+/** The pointers of one service on this node: follows live changes, and tells the core of faults (SPEC PT). */
+import { isSameData } from "../../../protocol/canonical.ts"
+import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
+import type { ServiceName } from "../../../protocol/units.ts"
+import type { PointerFailure, PointerState } from "../../core/step/pointer.ts"
+import { pointerDriverOf } from "../../resources/drivers.ts"
+import type { PointerContext } from "../../resources/pointer.ts"
+import type { ControlEvent } from "../messages.ts"
+import { PointerKeeper, type PointerTimes, pointerTimes } from "./pointer-keeper.ts"
+
+export interface PointersOptions {
+  readonly service: ServiceName
+  readonly contextOf: (config: ResourceConfig) => PointerContext
+  readonly emit: (event: ControlEvent) => void
+  /** Tests shorten them. */
+  readonly times?: PointerTimes | undefined
+}
+
+export class Pointers {
+  readonly #options: PointersOptions
+  #keepers: readonly PointerKeeper[] = []
+  /** Set while the service runs here. */
+  #epoch: string | undefined
+  /** What the core was last told. */
+  readonly #told = new Map<PointerState, PointerFailure | undefined>()
+
+  constructor(options: PointersOptions) {
+    this.#options = options
+  }
+
+  /** A pointer that has not changed is not disturbed. A new or changed one is set and probed at once. */
+  configure(configs: readonly ResourceConfig[]): void {
+    const kept = this.#keepers.filter((keeper) => configs.some((each) => isSameData(each, keeper.config)))
+    for (const keeper of this.#keepers) if (!kept.includes(keeper)) keeper.close()
+    this.#keepers = configs.map(
+      (config) => kept.find((keeper) => keeper.config.name === config.name) ?? this.#create(config),
+    )
+    this.#tell()
+  }
+
+  /** The service runs. `isResumed`: a previous control process started it. */
+  begin(epoch: string, isResumed = false): void {
+    if (epoch !== this.#epoch) this.#told.delete("wrong")
+    this.#epoch = epoch
+    for (const keeper of this.#keepers) keeper.begin(epoch, isResumed)
+  }
+
+  /** The service is about to stop. The core notices that by itself. */
+  end(): void {
+    this.#epoch = undefined
+    this.#told.delete("wrong")
+    for (const keeper of this.#keepers) keeper.end()
+  }
+
+  close(): void {
+    for (const keeper of this.#keepers) keeper.close()
+    this.#keepers = []
+  }
+
+  #create(config: ResourceConfig): PointerKeeper {
+    const { contextOf, times = pointerTimes } = this.#options
+    const context = contextOf(config)
+    const pointer = pointerDriverOf(config).pointer(config, context)
+    const keeper = new PointerKeeper({ config, pointer, context, times, changed: () => this.#tell() })
+    if (this.#epoch !== undefined) keeper.begin(this.#epoch, false)
+    return keeper
+  }
+
+  /** Reports the first failure. Reports that there is none only when that is known of every pointer. */
+  #tell(): void {
+    const { service, emit } = this.#options
+    if (this.#keepers.length === 0) return this.#told.clear()
+    for (const state of ["wrong", "unable"] as const) {
+      const [failure] = this.#keepers.flatMap((keeper) => {
+        const standing = keeper.standing(state)
+        return typeof standing === "string" ? [] : [{ pointer: keeper.config.name, ...standing }]
+      })
+      if (failure === undefined && this.#keepers.some((each) => each.standing(state) === "pending")) continue
+      if (this.#told.has(state) && isSameData(this.#told.get(state), failure)) continue
+      this.#told.set(state, failure)
+      emit({ kind: "pointers-checked", service, state, failure })
+    }
+  }
+}
