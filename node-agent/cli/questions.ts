@@ -2,12 +2,12 @@ import { codeOfAnswer } from "../../protocol/released-texts.ts"
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { nodeId } from "../../protocol/units.ts"
 import type { Question } from "../control/history/answers.ts"
-import type { NodeStatus } from "../core/status.ts"
 import type { CommandResult } from "../core/step/effects.ts"
 import type { AskCommand } from "../core/step/events.ts"
 import { pollUntil } from "../host/kernel/waiting/poll.ts"
 import { waitingFor } from "../host/kernel/waiting/progress.ts"
 import { expectedFailure } from "../host/output.ts"
+import type { NodeStatus } from "../status/report/status.ts"
 import { askCore } from "./agent-client.ts"
 
 type Peer = Pick<NodeStatus["peers"][number], "id" | "name" | "state">

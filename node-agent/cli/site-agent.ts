@@ -8,7 +8,13 @@ import { isUnknownQuestion } from "../../protocol/released-texts.ts"
 import type { StatusAnswer } from "../control/api/local-api.ts"
 import { pollUntil } from "../host/kernel/waiting/poll.ts"
 import { ignoreFailure, succeeded, warn } from "../host/output.ts"
-import { holderFor, nodesToAsk, type Peer, type Unreached, unreachedText } from "../verdict/in-charge.ts"
+import {
+  holderFor,
+  nodesToAsk,
+  type Peer,
+  type Unreached,
+  unreachedText,
+} from "../status/verdict/in-charge.ts"
 import {
   fetchConfiguration,
   fetchFreshStatus,

@@ -11,7 +11,6 @@ import { statSync } from "node:fs"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { tryOr } from "../../protocol/result.ts"
 import { after, elapsed, millis, type WallTime, wallTime } from "../../protocol/units.ts"
-import type { NodeStatus } from "../core/status.ts"
 import { readSecret } from "../host/files/key.ts"
 import { HttpClient, type Lookup } from "../host/http/http-post.ts"
 import { monotonicNow, wallNow } from "../host/kernel/clock.ts"
@@ -43,6 +42,7 @@ import {
   takeDue,
   withReceivers,
 } from "../paging/pager.ts"
+import type { NodeStatus } from "../status/report/status.ts"
 import type { Log } from "./log-writer.ts"
 
 export interface DirectPagesOptions {

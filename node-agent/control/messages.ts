@@ -7,7 +7,6 @@
  */
 import type { ClusterConfig, UdpAddress } from "../../protocol/configuration/cluster.ts"
 import type { AdjustedInstant, Instant, NodeId, WallTime } from "../../protocol/units.ts"
-import type { NodeStatus } from "../core/status.ts"
 import type { CommandResult, LogFields, LogLevel } from "../core/step/effects.ts"
 import type { NodeEvent, OperatorCommand } from "../core/step/events.ts"
 import type { ForeignSender } from "../host/datagrams/sources.ts"
@@ -18,6 +17,7 @@ import type { GateState } from "../host/kernel/gate/gate.ts"
 import type { RealtimeItem } from "../host/kernel/realtime.ts"
 import type { WatchdogReport } from "../host/kernel/watchdog.ts"
 import type { SpareLinkReport } from "../host/spares/spare-links.ts"
+import type { NodeStatus } from "../status/report/status.ts"
 
 /** The first message to the control process. */
 export interface ControlSetup {

@@ -3,7 +3,7 @@
  * ("mandate"), services and links. The history stores them all, and hooks get all but link changes (SPEC
  * H18). Changes that last less than the time between two statuses are missed.
  */
-import type { NodeStatus } from "../core/status.ts"
+import type { NodeStatus } from "../status/report/status.ts"
 
 export interface Transition {
   readonly what: "peer" | "view" | "voice" | "mandate" | "service" | "link"

@@ -6,7 +6,7 @@ import { nodeId, wallTime } from "../../protocol/units.ts"
 import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
 import { newEvent } from "../../worker/alerts/new-event.ts"
 import { ofNode, placed } from "../../worker/alerts/places.ts"
-import type { NodeStatus } from "../core/status.ts"
+import type { NodeStatus } from "../status/report/status.ts"
 import type { Observation } from "./pager.ts"
 
 export function observationOf(status: NodeStatus, config: ClusterConfig): Observation {

@@ -2,7 +2,7 @@
 
 import type { ClusterConfig, ServiceConfig } from "../../protocol/configuration/cluster.ts"
 import { isWitnessVoter, winsTicket } from "../../protocol/configuration/votes.ts"
-import { type NodeStatus, statusOf } from "../core/status.ts"
+import { type NodeStatus, statusOf } from "../status/report/status.ts"
 import { localTime } from "./machine.ts"
 import type { Simulator } from "./simulator.ts"
 

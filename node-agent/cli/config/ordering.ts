@@ -3,11 +3,11 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NextStep } from "../../../protocol/configuration/cluster.ts"
 import type { SiteId } from "../../../protocol/units.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import { documentOf } from "../../host/files/configuration-document.ts"
 import { pollUntil } from "../../host/kernel/waiting/poll.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { failure, print, withNextStep } from "../../host/output.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import { afterOtherChange, askCore, fetchFreshStatus, fetchStatus, Refusal } from "../agent-client.ts"
 import type { Step } from "./steps.ts"
 

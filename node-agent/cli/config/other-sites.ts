@@ -1,9 +1,9 @@
 /** A change is active when this site has ordered it. The other sites follow, unless something is wrong. */
 
 import { setTimeout as sleep } from "node:timers/promises"
-import type { NodeStatus } from "../../core/status.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { ignoreFailure, print } from "../../host/output.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import { fetchStatus } from "../agent-client.ts"
 
 /** Time in ms for a site to store a configuration, form a ring and send its next heartbeat. */

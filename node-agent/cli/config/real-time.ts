@@ -5,7 +5,7 @@
 
 import { isUnknownQuestion } from "../../../protocol/released-texts.ts"
 import type { StatusAnswer } from "../../control/api/local-api.ts"
-import { obstaclesToFast } from "../../verdict/profile.ts"
+import { obstaclesToFast } from "../../status/verdict/profile.ts"
 import { fetchStatus } from "../agent-client.ts"
 import type { Row } from "../doctor/doctor.ts"
 import { askNode } from "../questions.ts"

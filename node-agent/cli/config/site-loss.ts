@@ -10,10 +10,10 @@ import {
   siteLossLimit,
   sitesWithNodes,
 } from "../../../protocol/proof-sheet/site-loss.ts"
-import { strandingsOf, strandingText } from "../../preview/survival.ts"
 import { kindOf } from "../../resources/kinds.ts"
-import { limitAdvice, roundTrip } from "../../verdict/site-loss.ts"
-import { duration } from "../../verdict/words.ts"
+import { strandingsOf, strandingText } from "../../status/preview/survival.ts"
+import { limitAdvice, roundTrip } from "../../status/verdict/site-loss.ts"
+import { duration } from "../../status/verdict/words.ts"
 
 export function siteLossLines(config: ClusterConfig): readonly string[] {
   return config.services

@@ -8,9 +8,9 @@ import { exchangesWitness } from "../../../protocol/configuration/change/change.
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteLayout } from "../../../protocol/configuration/votes.ts"
 import type { SiteId } from "../../../protocol/units.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import { failure } from "../../host/output.ts"
-import { downNodes } from "../../preview/site-model.ts"
+import { downNodes } from "../../status/preview/site-model.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import { withoutWitness, withVotes } from "./text/cluster-text.ts"
 
 /**

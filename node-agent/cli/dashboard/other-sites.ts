@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
 import type { Result } from "../../../protocol/result.ts"
 import { type SiteReport, siteReportSchema } from "../../control/api/site-report.ts"
-import type { NodeStatus } from "../../core/status.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 
 type Peer = NodeStatus["peers"][number]
 

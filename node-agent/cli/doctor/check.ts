@@ -1,6 +1,6 @@
 /** A check of `quorumbeat doctor`: one test of the machine or the cluster, with a stable id. */
 import type { StatusAnswer } from "../../control/api/local-api.ts"
-import { judge } from "../../verdict/verdict.ts"
+import { judge } from "../../status/verdict/verdict.ts"
 import type { Machine } from "./machine.ts"
 
 export type CheckLevel = "pass" | "warn" | "fail"

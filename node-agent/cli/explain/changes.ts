@@ -1,5 +1,5 @@
 /** Why an agent refuses a configuration change, as in `refused (under-way)`. */
-import type { Explanation } from "../../verdict/advice/reasons.ts"
+import type { Explanation } from "../../status/verdict/advice/reasons.ts"
 
 export const changes: Readonly<Record<string, Explanation>> = {
   "under-way": {

@@ -2,7 +2,7 @@
  * Messages of Corosync, Pacemaker and DRBD that operators search for: what each means there and here, how to
  * check it, and what to do.
  */
-import type { Explanation } from "../../verdict/advice/reasons.ts"
+import type { Explanation } from "../../status/verdict/advice/reasons.ts"
 
 interface KnownMessage extends Explanation {
   /** The message as it is commonly quoted. */

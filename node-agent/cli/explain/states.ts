@@ -3,7 +3,7 @@ import type { Phase } from "../../core/replicated/state.ts"
 import type { Membership } from "../../core/ring/state.ts"
 import type { Reason } from "../../core/service/coordinator/reasons.ts"
 import type { ReplicaStatus } from "../../core/service/replicas/status.ts"
-import { type Explanation, nothing } from "../../verdict/advice/reasons.ts"
+import { type Explanation, nothing } from "../../status/verdict/advice/reasons.ts"
 
 const soon =
   "This normally takes under a second; if it persists, look for packet loss and overloaded machines."

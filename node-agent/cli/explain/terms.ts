@@ -1,6 +1,6 @@
 /** The labels, column heads and other terms of `quorumbeat status`. `states.ts` has the other states. */
 import type { VerdictState } from "../../../protocol/verdict.ts"
-import type { Explanation } from "../../verdict/advice/reasons.ts"
+import type { Explanation } from "../../status/verdict/advice/reasons.ts"
 
 export const verdicts: Readonly<Record<VerdictState, Explanation>> = {
   healthy: {

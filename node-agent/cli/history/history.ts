@@ -2,7 +2,7 @@
 
 import { oneLine } from "../../../protocol/printable.ts"
 import { exitStatus, print } from "../../host/output.ts"
-import { timeText } from "../../verdict/words.ts"
+import { timeText } from "../../status/verdict/words.ts"
 import { command } from "../command-line/parse.ts"
 import { readPastTime } from "../time.ts"
 import { gatherHistory } from "./gather.ts"

@@ -6,8 +6,8 @@
 import { parseUdpAddress } from "../../../protocol/configuration/address.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import { bracketed, type NewNode } from "../../host/joining/new-node.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 
 /** Why this node cannot be replaced now; undefined if it can. */
 export function refusalOfReplacement(

@@ -8,10 +8,10 @@ import { virtualIpsOf } from "../../../protocol/configuration/checks/reserved-ad
 import type { ClusterConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { nameShape, nameText } from "../../../protocol/configuration/values.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import { bracketed } from "../../host/joining/new-node.ts"
 import { type Line, usageFailure } from "../../host/output.ts"
 import { kinds } from "../../resources/kinds.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import { wanText } from "../config/text/site-text.ts"
 import { docsDirectory } from "../paths.ts"
 

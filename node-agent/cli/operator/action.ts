@@ -5,10 +5,10 @@
 
 import { assert } from "../../../protocol/assert.ts"
 import { printable } from "../../../protocol/printable.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import type { CommandResult } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { exitStatus, failure, print, usageFailure } from "../../host/output.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import {
   agentOption,
   commandAgent,

@@ -11,10 +11,10 @@ import {
   siteId,
   ticketName,
 } from "../../../protocol/units.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { usageFailure, warn } from "../../host/output.ts"
-import { membershipOf } from "../../verdict/membership.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
+import { membershipOf } from "../../status/verdict/membership.ts"
 import { agentOption, withAgent } from "../agent-client.ts"
 import { action, type Description } from "../command-line/description.ts"
 import { command } from "../command-line/parse.ts"

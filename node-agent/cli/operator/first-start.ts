@@ -1,7 +1,7 @@
 /** Waits until a service that was just added runs, and says where. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { exitStatus, failure, print } from "../../host/output.ts"
-import { whereaboutsIn } from "../../verdict/whereabouts.ts"
+import { whereaboutsIn } from "../../status/verdict/whereabouts.ts"
 import { freshStatus } from "../config/ordering.ts"
 
 /** In ms. It covers the stop of a unit that was running on several nodes, and the start on one. */

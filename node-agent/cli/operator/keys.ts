@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
-import type { RingKeyStatus } from "../../core/link/rotation-status.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { exitStatus, failure, print } from "../../host/output.ts"
+import type { RingKeyStatus } from "../../status/report/key-rotation.ts"
 import { agentOption, commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"
 import { noteFields } from "../command-line/outcome.ts"

@@ -1,11 +1,11 @@
 /** On a terminal and on the dashboard, a move waits for the switchover, and says where the service runs. */
 
 import { setTimeout as sleep } from "node:timers/promises"
-import type { ServiceEntry } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { CommandFailure, exitStatus, failure, ignoreFailure } from "../../host/output.ts"
-import { logAdvice } from "../../verdict/advice/advice.ts"
-import { judge } from "../../verdict/verdict.ts"
+import type { ServiceEntry } from "../../status/report/status.ts"
+import { logAdvice } from "../../status/verdict/advice/advice.ts"
+import { judge } from "../../status/verdict/verdict.ts"
 import { fetchStatus, withAgent } from "../agent-client.ts"
 import { freshStatus } from "../config/ordering.ts"
 import { agentAt } from "../site-agent.ts"

@@ -1,8 +1,8 @@
 /** `quorumbeat quorum force`: runs the services without a quorum, on an operator's word (SPEC FQ). */
 import { nodeId } from "../../../protocol/units.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import { exitStatus, print, usageFailure } from "../../host/output.ts"
-import { forceWarning } from "../../verdict/forced.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
+import { forceWarning } from "../../status/verdict/forced.ts"
 import { agentOption, askCore, commandAgent, fetchStatus, Refusal } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"

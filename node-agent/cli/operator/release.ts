@@ -7,10 +7,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { type NodeId, serviceName } from "../../../protocol/units.ts"
-import type { ServiceEntry } from "../../core/status.ts"
 import { pollUntil } from "../../host/kernel/waiting/poll.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { failure, print, withNextStep } from "../../host/output.ts"
+import type { ServiceEntry } from "../../status/report/status.ts"
 import { askCore, commandAgent, fetchConfiguration, fetchStatus, Refusal } from "../agent-client.ts"
 import type { NodeCopy } from "../config/preview/copies.ts"
 import { agentAt } from "../site-agent.ts"

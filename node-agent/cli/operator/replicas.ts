@@ -1,10 +1,10 @@
 /** `quorumbeat service restart` and `reinit`: work on the instances of a running service with replicas. */
 import { serviceName } from "../../../protocol/units.ts"
-import type { ServiceEntry } from "../../core/status.ts"
 import { pendingRestart, settingsRejected } from "../../core/step/replica.ts"
 import { exitStatus, failure, print, succeeded, usageFailure } from "../../host/output.ts"
-import { dataWords } from "../../verdict/services/copies.ts"
-import { secondText } from "../../verdict/words.ts"
+import type { ServiceEntry } from "../../status/report/status.ts"
+import { dataWords } from "../../status/verdict/services/copies.ts"
+import { secondText } from "../../status/verdict/words.ts"
 import { commandAgent, fetchConfiguration } from "../agent-client.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { aligned } from "../table.ts"

@@ -3,10 +3,10 @@
  * only knows which of that site's nodes are up.
  */
 
-import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
-import { ticketObstacles } from "../../preview/ticket-move.ts"
-import { holderOf, nodesToAsk } from "../../verdict/in-charge.ts"
+import { ticketObstacles } from "../../status/preview/ticket-move.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
+import { holderOf, nodesToAsk } from "../../status/verdict/in-charge.ts"
 import { fetchConfiguration, fetchFreshStatus, fetchStatus, Refusal } from "../agent-client.ts"
 import { askNode } from "../questions.ts"
 

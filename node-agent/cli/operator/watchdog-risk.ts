@@ -3,7 +3,7 @@
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { takeoverBounds } from "../../../protocol/proof-sheet/failover.ts"
 import { print } from "../../host/output.ts"
-import { duration } from "../../verdict/words.ts"
+import { duration } from "../../status/verdict/words.ts"
 import { onTerminal } from "../interruption.ts"
 import { confirmed } from "./action.ts"
 

@@ -6,7 +6,7 @@ import {
   voteTexts,
   witnessTrouble,
 } from "../../qnetd/host/report.ts"
-import { witnessAdvice } from "../../verdict/advice/advice.ts"
+import { witnessAdvice } from "../../status/verdict/advice/advice.ts"
 import type { RunningCorosync } from "./running.ts"
 
 /** The service's report, with what Corosync says if the cluster is this machine's. */

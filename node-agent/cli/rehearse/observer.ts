@@ -1,7 +1,7 @@
 import type { Result } from "../../../protocol/result.ts"
 import { type Placements, placementsIn, type ServicePlacement } from "../../control/api/rehearsal.ts"
 import type { Question } from "../../control/history/answers.ts"
-import type { NodeStatus } from "../../core/status.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import { fetchFreshStatus } from "../agent-client.ts"
 import { askNode } from "../questions.ts"
 

@@ -1,8 +1,8 @@
 /** Why a rehearsal does not begin. */
 
 import type { StatusAnswer } from "../../control/api/local-api.ts"
-import type { Survey } from "../../preview/rehearsal.ts"
-import { judge, reasonsOf } from "../../verdict/verdict.ts"
+import type { Survey } from "../../status/preview/rehearsal.ts"
+import { judge, reasonsOf } from "../../status/verdict/verdict.ts"
 
 /** Reasons not to begin. Maintenance is one of the faults of a status. */
 export function refusalsOf({ own, others, obstacles }: Survey<StatusAnswer>): readonly string[] {

@@ -5,8 +5,8 @@ import type { StatusAnswer } from "../../control/api/local-api.ts"
 import { lockRehearsal } from "../../control/api/rehearsal.ts"
 import type { NodeReport } from "../../control/history/answers.ts"
 import { CommandFailure, exitStatus, failure, print, usageFailure } from "../../host/output.ts"
-import { type Survey, type Trip, tripsOf } from "../../preview/rehearsal.ts"
-import { duration } from "../../verdict/words.ts"
+import { type Survey, type Trip, tripsOf } from "../../status/preview/rehearsal.ts"
+import { duration } from "../../status/verdict/words.ts"
 import {
   agentOption,
   fetchConfiguration,

@@ -3,7 +3,7 @@
 import { oneLine } from "../../../protocol/printable.ts"
 import type { IncidentRow } from "../../../worker/dashboard/pages/incidents.ts"
 import { absenceText, causeText } from "../../../worker/dashboard/timeline/words.ts"
-import { secondText } from "../../verdict/words.ts"
+import { secondText } from "../../status/verdict/words.ts"
 import type { Related } from "./related.ts"
 
 /** An incident as the witness's API returns it. */

@@ -1,9 +1,9 @@
 /** This node's recent events in `quorumbeat status`. */
 import { type EventKind, endsOf, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { lastsMs } from "../../../protocol/events/entry.ts"
-import type { NodeStatus } from "../../core/status.ts"
-import type { Problem } from "../../verdict/verdict.ts"
-import { secondText } from "../../verdict/words.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
+import type { Problem } from "../../status/verdict/verdict.ts"
+import { secondText } from "../../status/verdict/words.ts"
 
 type Event = NodeStatus["events"][number]
 

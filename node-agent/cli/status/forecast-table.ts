@@ -1,8 +1,8 @@
 /** The table of all single failures. */
 import type { ServiceForecast } from "../../../protocol/verdict.ts"
-import type { NodeStatus } from "../../core/status.ts"
-import { lossOf } from "../../verdict/threats.ts"
-import { duration } from "../../verdict/words.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
+import { lossOf } from "../../status/verdict/threats.ts"
+import { duration } from "../../status/verdict/words.ts"
 import { aligned } from "../table.ts"
 import { paintState } from "./tones.ts"
 

@@ -1,11 +1,11 @@
 /** The first lines of `quorumbeat status`: the verdict, what is wrong, and the next failure. */
 
 import type { StatusAnswer } from "../../control/api/local-api.ts"
-import { joinedProblems } from "../../verdict/findings.ts"
-import { doubtBetweenSites } from "../../verdict/links.ts"
-import { siteLossLines } from "../../verdict/site-loss.ts"
-import { judge, type Problem, type Verdict } from "../../verdict/verdict.ts"
-import { elsewhereLines, standbyLines, standbysIn } from "../../verdict/whereabouts.ts"
+import { joinedProblems } from "../../status/verdict/findings.ts"
+import { doubtBetweenSites } from "../../status/verdict/links.ts"
+import { siteLossLines } from "../../status/verdict/site-loss.ts"
+import { judge, type Problem, type Verdict } from "../../status/verdict/verdict.ts"
+import { elsewhereLines, standbyLines, standbysIn } from "../../status/verdict/whereabouts.ts"
 import { paint } from "../colour.ts"
 import { labelled } from "../table.ts"
 import { paintState } from "./tones.ts"

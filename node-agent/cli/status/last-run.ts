@@ -1,7 +1,7 @@
 /** The lines of `quorumbeat status --all` that say when a service last ran on its successor. */
 import type { StatusAnswer } from "../../control/api/local-api.ts"
 import type { SuccessorRun } from "../../control/history/last-runs.ts"
-import { secondText } from "../../verdict/words.ts"
+import { secondText } from "../../status/verdict/words.ts"
 import { labelled } from "../table.ts"
 
 /** The least tested service comes first. */

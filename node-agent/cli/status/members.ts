@@ -1,8 +1,8 @@
 /** Nodes, links, tickets and the witness in the default status. Only what stands out is named in detail. */
-import type { NodeHealth, NodeStatus } from "../../core/status.ts"
-import type { Problem } from "../../verdict/verdict.ts"
-import { lostTickets } from "../../verdict/whereabouts.ts"
-import { compareNames, listOf } from "../../verdict/words.ts"
+import type { NodeHealth, NodeStatus } from "../../status/report/status.ts"
+import type { Problem } from "../../status/verdict/verdict.ts"
+import { lostTickets } from "../../status/verdict/whereabouts.ts"
+import { compareNames, listOf } from "../../status/verdict/words.ts"
 import { paint } from "../colour.ts"
 import { paintState } from "./tones.ts"
 

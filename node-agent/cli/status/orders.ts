@@ -1,7 +1,7 @@
 /** The standing orders in `quorumbeat status`, each with who gave it and when. */
 import { printable } from "../../../protocol/printable.ts"
-import type { NodeStatus } from "../../core/status.ts"
-import { secondText } from "../../verdict/words.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
+import { secondText } from "../../status/verdict/words.ts"
 
 export function orderLines({ orders = [] }: NodeStatus): readonly string[] {
   return orders.map(({ order, service, node, site, by, at_ms }) => {

@@ -4,8 +4,8 @@ import type { ClusterConfig, ResourceConfig } from "../../../protocol/configurat
 import { withPointers } from "../../../protocol/configuration/kind.ts"
 import { appliesTo } from "../../../protocol/configuration/scope.ts"
 import { firstFew } from "../../../protocol/wording.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 
 interface Resources {
   readonly addresses: readonly string[]

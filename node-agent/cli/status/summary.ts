@@ -5,9 +5,9 @@
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { StatusAnswer } from "../../control/api/local-api.ts"
-import type { NodeStatus, ServiceEntry } from "../../core/status.ts"
-import { explainsOutage, judge, type Verdict } from "../../verdict/verdict.ts"
-import { deferredWords, listOf, shownReason } from "../../verdict/words.ts"
+import type { NodeStatus, ServiceEntry } from "../../status/report/status.ts"
+import { explainsOutage, judge, type Verdict } from "../../status/verdict/verdict.ts"
+import { deferredWords, listOf, shownReason } from "../../status/verdict/words.ts"
 import { paint } from "../colour.ts"
 import { labelled, table } from "../table.ts"
 import { warningsIn } from "./events.ts"

@@ -2,7 +2,7 @@
 
 import { restored } from "../../core/quorum/witness-trouble.ts"
 import { warn } from "../../host/output.ts"
-import { downNodes } from "../../preview/site-model.ts"
+import { downNodes } from "../../status/preview/site-model.ts"
 import { confirmation, confirmed, coreAction, hasTerminal } from "../operator/action.ts"
 
 export const accept = coreAction({

@@ -2,7 +2,7 @@
 import type { NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { ticketObstacles } from "../../preview/ticket-move.ts"
+import { ticketObstacles } from "../../status/preview/ticket-move.ts"
 import type { ActiveConfiguration, Configured } from "../active-configuration.ts"
 import type { Answerer } from "../history/answers.ts"
 import { runDoctor } from "../history/doctor.ts"

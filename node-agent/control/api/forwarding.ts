@@ -11,7 +11,7 @@ import * as v from "valibot"
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import { parseJson } from "../../../protocol/json.ts"
 import { type CommandResult, refused } from "../../core/step/effects.ts"
-import type { Unreached } from "../../verdict/in-charge.ts"
+import type { Unreached } from "../../status/verdict/in-charge.ts"
 
 export const forwardingQuestions = [
   v.object({ kind: v.literal("command-part"), id: v.optional(v.string()), at: v.number(), text: v.string() }),

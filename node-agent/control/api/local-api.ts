@@ -18,12 +18,12 @@ import {
   type WallTime,
   wallTime,
 } from "../../../protocol/units.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import type { CommandResult } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { createRuntimeDirectory } from "../../host/files/lease.ts"
 import { createHttpServer, type ReceivedRequest } from "../../host/http/http-server.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import type { UnboundHealthPort } from "../health/ports.ts"
 import type { HistoryEntry } from "../history/history.ts"
 import type { SuccessorRun } from "../history/last-runs.ts"

@@ -3,16 +3,16 @@ import * as v from "valibot"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { parseJsonAs } from "../../../protocol/json.ts"
 import { nodeId } from "../../../protocol/units.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import { type CommandResult, refused } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import {
   nodesToAsk,
   type Peer,
   siteInCharge,
   type Unreached,
   unreachedText,
-} from "../../verdict/in-charge.ts"
+} from "../../status/verdict/in-charge.ts"
 import { parseCommand } from "./command-schema.ts"
 import { ForwardedCommands, type ForwardingQuestion, forward, type Outcome } from "./forwarding.ts"
 

@@ -3,8 +3,8 @@ import * as v from "valibot"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { fromElsewhere } from "../../../protocol/verdict.ts"
 import { reportedOverviewSchema } from "../../../protocol/witness/reported-overview.ts"
-import { overviewOf } from "../../verdict/overview/overview.ts"
-import { controlsOf, reportedOverview } from "../../verdict/overview/reported.ts"
+import { overviewOf } from "../../status/verdict/overview/overview.ts"
+import { controlsOf, reportedOverview } from "../../status/verdict/overview/reported.ts"
 import type { StatusAnswer } from "./local-api.ts"
 
 /** The buttons for what the site is in charge of (SPEC O9). */

@@ -3,8 +3,8 @@ import { zoned } from "../../../protocol/configuration/address.ts"
 import { virtualIpsOf } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { isScoped, serviceOn } from "../../../protocol/configuration/scope.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import { kinds } from "../../resources/kinds.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 
 export interface ActiveVirtualIps {
   readonly service: string

@@ -6,7 +6,7 @@
  */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { WallTime } from "../../../protocol/units.ts"
-import type { NodeStatus } from "../../core/status.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import type { HistoryEntry } from "./history.ts"
 
 export type SuccessorRun = {

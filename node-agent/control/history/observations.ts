@@ -4,8 +4,8 @@
  */
 
 import type { StartSteps } from "../../../protocol/events/start-steps.ts"
-import type { NodeStatus } from "../../core/status.ts"
-import { whereaboutsIn } from "../../verdict/whereabouts.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
+import { whereaboutsIn } from "../../status/verdict/whereabouts.ts"
 import type { LogLine } from "../messages.ts"
 import type { Transition } from "../transitions.ts"
 import { lastHeard, StartWatch, type StatusWithLog } from "./start-watch.ts"

@@ -6,7 +6,7 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { Loss, StartStep, StartSteps } from "../../../protocol/events/start-steps.ts"
 import { takeoverBounds } from "../../../protocol/proof-sheet/failover.ts"
-import type { NodeStatus } from "../../core/status.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import type { LogLine } from "../messages.ts"
 
 /** Where a service last ran, and what became of that place. */

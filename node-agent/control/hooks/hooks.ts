@@ -5,9 +5,9 @@
  * Hooks are only notified, and no right depends on them.
  */
 import { spawn } from "node:child_process"
-import type { NodeStatus } from "../../core/status.ts"
 import { asOneLine } from "../../host/programs/one-line.ts"
 import { endGroup } from "../../host/programs/processes.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import type { Log } from "../log-writer.ts"
 import { type Transition, transitionsBetween } from "../transitions.ts"
 import { hookProblem } from "./program.ts"

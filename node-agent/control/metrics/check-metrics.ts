@@ -1,6 +1,6 @@
 /** The results of the health checks at this site as metrics. Pure. */
 import type { Metric } from "../../../protocol/exposition.ts"
-import type { NodeStatus } from "../../core/status.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 
 export function checkMetrics({ checks = [] }: NodeStatus): readonly Metric[] {
   return [

@@ -1,5 +1,5 @@
 /** Counters for Prometheus: events, takeovers and round trips, from the changes between two statuses. */
-import type { NodeStatus } from "../../core/status.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 
 /** Upper bounds in seconds. The last bucket takes everything. */
 export const roundTripBounds = [0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 1] as const

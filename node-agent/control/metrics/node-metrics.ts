@@ -1,7 +1,7 @@
 /** The metrics of a node, from its newest status. Pure. */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { Metric, Sample } from "../../../protocol/exposition.ts"
-import type { NodeStatus } from "../../core/status.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import type { HostStatus } from "../messages.ts"
 import { type Counters, type RoundTrips, roundTripBounds } from "./counters.ts"
 

@@ -1,7 +1,7 @@
 /** The faults of pointers as metrics, for each service that has pointers. Pure. */
 import type { Metric } from "../../../protocol/exposition.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import type { PointerState } from "../../core/step/pointer.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 
 const help: Readonly<Record<PointerState, string>> = {
   wrong: "Whether the owner of the service has failed to set one of its pointers for 30 s.",

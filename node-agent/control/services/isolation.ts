@@ -18,7 +18,6 @@ import {
   nodeId,
   type ServiceName,
 } from "../../../protocol/units.ts"
-import type { NodeStatus } from "../../core/status.ts"
 import type { CommandResult } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
@@ -28,6 +27,7 @@ import { holdersOf, type NetworkInterface } from "../../host/kernel/interface.ts
 import { loadNative } from "../../host/kernel/native.ts"
 import { Neighbours } from "../../resources/ip/neighbours.ts"
 import { kinds } from "../../resources/kinds.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import type { Question } from "../history/answers.ts"
 
 export interface IsolationOptions {

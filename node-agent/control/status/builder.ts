@@ -3,7 +3,7 @@
  * time of the order of nodes times services, so they are computed when they are first read.
  */
 import type { NodeState } from "../../core/state.ts"
-import { lazyStatusOf } from "../../core/status.ts"
+import { lazyStatusOf } from "../../status/report/status.ts"
 import type { StateReport, StatusReport, UnprovedStop } from "../messages.ts"
 import { applyChanges } from "./state-copy.ts"
 import { unprovedStops } from "./unproved-stops.ts"

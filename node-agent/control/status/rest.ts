@@ -7,7 +7,6 @@
  * this, because they get a new one.
  */
 import type { Instant } from "../../../protocol/units.ts"
-import { isAlive } from "../../core/link-status.ts"
 import { hasQuorum } from "../../core/quorum/rights.ts"
 import type { ServiceRecord } from "../../core/replicated/state.ts"
 import type { NodeState } from "../../core/state.ts"
@@ -15,6 +14,7 @@ import { isSameApartFrom, type Routine } from "../../core/step/derived.ts"
 import { ticketStatus } from "../../core/ticket/reports/status.ts"
 import { needsTicket } from "../../core/ticket/votes.ts"
 import { mayBeAwake } from "../../core/ticket/waking.ts"
+import { isAlive } from "../../status/report/links.ts"
 
 /** The state of a node at rest. The result is not affected by later steps. */
 export type Rest = Readonly<Record<string, unknown>>

@@ -7,10 +7,10 @@
 
 import { attempt } from "../../../protocol/result.ts"
 import { elapsed, type Instant, type Millis, millis } from "../../../protocol/units.ts"
-import { isAlive } from "../../core/link-status.ts"
 import { hasQuorum } from "../../core/quorum/rights.ts"
 import type { NodeState } from "../../core/state.ts"
 import { holdText } from "../../core/step/start-hold.ts"
+import { isAlive } from "../../status/report/links.ts"
 import type { Native } from "./native.ts"
 
 /**

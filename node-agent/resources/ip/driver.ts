@@ -3,8 +3,8 @@
  * for duplicates do not add up in a takeover. The resource has failed if one address has.
  */
 
-import type { NodeStatus } from "../../core/status.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import type { DriverContext, Right } from "../context.ts"
 import type { Driver, Finding, Resource } from "../resource.ts"
 import { IpResource } from "./address.ts"

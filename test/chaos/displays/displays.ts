@@ -4,7 +4,7 @@
  */
 
 import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
-import type { Verdict } from "../../../node-agent/verdict/verdict.ts"
+import type { Verdict } from "../../../node-agent/status/verdict/verdict.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { run } from "../../support/cluster/child.ts"
 import type { Lab } from "../../support/cluster/lab.ts"

@@ -102,7 +102,7 @@ export const fixes: readonly Fix[] = [
     name: "dashboard-verdict",
     patches: [
       patch(
-        "node-agent/verdict/overview/brief.ts",
+        "node-agent/status/verdict/overview/brief.ts",
         "nextFailure: verdict.next_failure.outcome",
         'nextFailure: verdict.threats.length > 0 ? "survived" : verdict.next_failure.outcome',
       ),

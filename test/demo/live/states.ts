@@ -1,7 +1,7 @@
 /** The states of the live cluster in which the screenshots are taken and the browser tests run. */
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { judge } from "../../../node-agent/verdict/verdict.ts"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { VerdictState } from "../../../protocol/verdict.ts"
 import { serviceTables } from "../../support/cluster/cluster-toml.ts"

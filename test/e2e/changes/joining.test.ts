@@ -4,7 +4,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { newClusterText } from "../../../node-agent/cli/config/text/cluster-text.ts"
 import { plainOfText } from "../../../node-agent/host/files/toml-file.ts"
-import { judge, reasonsOf } from "../../../node-agent/verdict/verdict.ts"
+import { judge, reasonsOf } from "../../../node-agent/status/verdict/verdict.ts"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
 import type { Plain } from "../../support/config-builder.ts"

@@ -1,7 +1,7 @@
 // Real agents at two sites in different subnets. What the standby site lacks shows before any failure (SPEC S31).
 
 import { afterAll, expect, it } from "vitest"
-import { judge } from "../../../node-agent/verdict/verdict.ts"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import type { Keys, ServicePlan } from "../../support/cluster/cluster-toml.ts"
 import { controlGroup, startSystemd } from "../../support/drivers/entries.ts"
 import { quickSites, timeout, useLab } from "../lab.ts"

@@ -1,5 +1,5 @@
 /** Waits for verdicts of `quorumbeat status`. */
-import { judge, type Verdict } from "../../../node-agent/verdict/verdict.ts"
+import { judge, type Verdict } from "../../../node-agent/status/verdict/verdict.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
 

@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
-import { judge } from "../../../node-agent/verdict/verdict.ts"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { prepareCluster } from "../../support/virtual-ips/agents.ts"

@@ -2,8 +2,8 @@
 
 import { readFileSync } from "node:fs"
 import { expect, it } from "vitest"
-import { briefOf } from "../../../node-agent/verdict/overview/brief.ts"
-import { judge, reasonsOf } from "../../../node-agent/verdict/verdict.ts"
+import { briefOf } from "../../../node-agent/status/verdict/overview/brief.ts"
+import { judge, reasonsOf } from "../../../node-agent/status/verdict/verdict.ts"
 import { nodeId, siteId, ticketName } from "../../../protocol/units.ts"
 import type { Described } from "../../../worker/cluster/dashboard/described.ts"
 import type { Overview } from "../../../worker/dashboard/overview.ts"

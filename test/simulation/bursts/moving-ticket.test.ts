@@ -1,8 +1,8 @@
 /** [M11] Faults while the services of a moving ticket stop. */
 import { expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
-import { findingProblems } from "../../../node-agent/verdict/services/findings.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
+import { findingProblems } from "../../../node-agent/status/verdict/services/findings.ts"
 import { stopTimeOf } from "../../../protocol/configuration/stop-times.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"

@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest"
 import type { Patch } from "../../../node-agent/build.ts"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { accepted, type Plain, parse, service, siteNode, sitesOf } from "../../support/config-builder.ts"
 import { change } from "../../support/configurations.ts"

@@ -1,8 +1,8 @@
 /** After a live change to shorter timings, the status names the time that holds, and the new one follows. */
 import { expect, test } from "vitest"
 import { shorterTimingsLines } from "../../../node-agent/cli/config/preview/shorter-timings.ts"
-import { statusOf } from "../../../node-agent/core/status.ts"
-import { nextFailureOf } from "../../../node-agent/verdict/next-failure.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
+import { nextFailureOf } from "../../../node-agent/status/verdict/next-failure.ts"
 import { calmRing } from "../../support/calm.ts"
 import { accepted, type Plain, parse, service, sitesOf, witness } from "../../support/config-builder.ts"
 import { apply, changeableWorld, cluster } from "../../support/configurations.ts"

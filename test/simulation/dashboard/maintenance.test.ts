@@ -1,7 +1,7 @@
 /** What waits for the end of maintenance is shown before an operator ends it. */
 import { expect, test } from "vitest"
 import { formatSummary } from "../../../node-agent/cli/status/summary.ts"
-import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
+import { overviewOf } from "../../../node-agent/status/verdict/overview/overview.ts"
 import { serviceName } from "../../../protocol/units.ts"
 import { serviceActions, siteMaintenance } from "../../../worker/dashboard/diagram/actions.ts"
 import { played } from "./scenes.ts"

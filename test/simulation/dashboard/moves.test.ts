@@ -1,6 +1,6 @@
 /** The moves that the overview offers and predicts. */
 import { expect, test } from "vitest"
-import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
+import { overviewOf } from "../../../node-agent/status/verdict/overview/overview.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { nodeActions } from "../../../worker/dashboard/diagram/actions.ts"
 import { played, type SceneName, seen } from "./scenes.ts"

@@ -2,9 +2,9 @@
 
 import { describe, expect, test } from "vitest"
 import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
-import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
-import { overviewToReport } from "../../../node-agent/verdict/overview/reported.ts"
-import { judge } from "../../../node-agent/verdict/verdict.ts"
+import { overviewOf } from "../../../node-agent/status/verdict/overview/overview.ts"
+import { overviewToReport } from "../../../node-agent/status/verdict/overview/reported.ts"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { remedyIn } from "../../../protocol/released-texts.ts"
 import { command, remedy } from "../../../protocol/remedy.ts"
 import type { DiagramOptions } from "../../../worker/dashboard/diagram/scene.ts"

@@ -1,7 +1,7 @@
 /** The witness's overview shows what a node's does, from the posts of simulated agents. */
 import { expect, test } from "vitest"
-import { overviewOf } from "../../../node-agent/verdict/overview/overview.ts"
-import { reportedOverview } from "../../../node-agent/verdict/overview/reported.ts"
+import { overviewOf } from "../../../node-agent/status/verdict/overview/overview.ts"
+import { reportedOverview } from "../../../node-agent/status/verdict/overview/reported.ts"
 import { overviewBytesMax } from "../../../protocol/witness/reported-overview.ts"
 import { expectSameAsNode } from "./reporting.ts"
 import { type SceneName, seen } from "./scenes.ts"

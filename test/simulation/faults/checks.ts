@@ -1,8 +1,8 @@
 /** Health checks in a random run: they fail, hang and recover beside the other faults (SPEC CK). */
 import { isHeldByManualMode } from "../../../node-agent/core/service/coordinator/candidates.ts"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import type { World } from "../world/world.ts"
 import { readTables, type Tables } from "./documents.ts"

@@ -1,6 +1,7 @@
 /** Faults that matter to the service with replicas: of whole sites, of its instances, and an operator who accepts a loss of writes. */
-import { statusOf } from "../../../node-agent/core/status.ts"
+
 import { type Host, localTime } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { serviceName, siteId } from "../../../protocol/units.ts"
 import type { World } from "../world/world.ts"

@@ -1,8 +1,8 @@
 /** What operators are told during and after a force, and a force beside older releases. */
 
 import { expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
-import { adviceForFlaws } from "../../../node-agent/verdict/services/copies.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
+import { adviceForFlaws } from "../../../node-agent/status/verdict/services/copies.ts"
 import type { World } from "../world/world.ts"
 import { EmergencyRun } from "./emergency.ts"
 

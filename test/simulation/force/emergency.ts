@@ -2,9 +2,10 @@
  * One emergency in the simulator: the others fail or are cut off, an operator forces quorum, and everything returns
  * (SPEC FQ). The oracle stays on. It tolerates two active sides only while the network is as FQ11 states.
  */
-import { statusOf } from "../../../node-agent/core/status.ts"
+
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
 import { contains, type Data } from "../../../node-agent/simulation/replicas/writes.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { type NodeId, nodeId } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { configOf } from "../../support/layouts.ts"

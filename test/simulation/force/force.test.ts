@@ -1,7 +1,7 @@
 /** `quorum force` in the simulator. `npm run simulate -- --emergencies` draws more cases. */
 
 import { describe, expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
 import { configOf } from "../../support/layouts.ts"

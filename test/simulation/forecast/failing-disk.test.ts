@@ -1,8 +1,8 @@
 /** The forecast for a cluster with a node that cannot write, compared with what the failure then does. */
 
 import { expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import { service } from "../../support/config-builder.ts"

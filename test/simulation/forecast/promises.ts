@@ -4,7 +4,6 @@
  */
 
 import { isDeepStrictEqual } from "node:util"
-import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
 import {
@@ -12,16 +11,17 @@ import {
   type ClusterModel,
   clusterFactsIn,
   clusterModel,
-} from "../../../node-agent/preview/cluster-model.ts"
+} from "../../../node-agent/status/preview/cluster-model.ts"
 import {
   evacuationObstacle,
   moveTargets,
   previewMove,
   switchingOver,
-} from "../../../node-agent/preview/moves.ts"
-import { tripsOf } from "../../../node-agent/preview/rehearsal.ts"
-import { modelOfStatus } from "../../../node-agent/preview/site-model.ts"
-import { survivalOf } from "../../../node-agent/preview/survival.ts"
+} from "../../../node-agent/status/preview/moves.ts"
+import { tripsOf } from "../../../node-agent/status/preview/rehearsal.ts"
+import { modelOfStatus } from "../../../node-agent/status/preview/site-model.ts"
+import { survivalOf } from "../../../node-agent/status/preview/survival.ts"
+import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"

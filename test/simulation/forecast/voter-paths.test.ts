@@ -1,7 +1,7 @@
 /** Paths to voters that lead through the cluster: the forecast is read, and then its failure is caused. */
 import { expect, test } from "vitest"
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
-import { judge } from "../../../node-agent/verdict/verdict.ts"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import type { Path } from "../../../protocol/frames/paths.ts"
 import { nodeId, siteId } from "../../../protocol/units.ts"
 import type { LayoutName } from "../../support/layouts.ts"

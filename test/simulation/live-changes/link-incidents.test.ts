@@ -2,7 +2,7 @@
 import * as v from "valibot"
 import { expect, test } from "vitest"
 import { withLinks } from "../../../node-agent/control/witness/with-verdict.ts"
-import { judge } from "../../../node-agent/verdict/verdict.ts"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { registrationOf } from "../../../protocol/configuration/registration.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { reportedVerdictSchema } from "../../../protocol/witness/reported-verdict.ts"

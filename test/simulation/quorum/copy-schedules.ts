@@ -1,6 +1,7 @@
 /** Schedules with a copy of a machine (SPEC CP). Each returns what broke, as in `schedules.ts`. */
-import { statusOf } from "../../../node-agent/core/status.ts"
+
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { calmRing } from "../../support/calm.ts"
 import type { Likeness } from "../world/copies.ts"

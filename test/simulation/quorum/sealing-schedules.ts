@@ -1,6 +1,6 @@
 /** What nodes leave at the witness, amid forgeries, rotations and upgrades. Each schedule throws if a rule breaks. */
 import { isOpenToWitness } from "../../../node-agent/core/quorum/sealing.ts"
-import { unsealed } from "../../../node-agent/simulation/cryptography.ts"
+import { unsealed } from "../../../node-agent/status/preview/stand-in-cipher.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { protocolVersions } from "../../../protocol/version.ts"
 import type { Reply } from "../../../protocol/witness/summaries.ts"

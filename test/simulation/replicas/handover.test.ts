@@ -1,8 +1,8 @@
 /** A database that cannot run at its site moves to the other one, and nodes of other sites join and leave (SPEC RS21, RS27). */
 import { describe, expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"

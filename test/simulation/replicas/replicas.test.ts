@@ -3,9 +3,9 @@
  * (SPEC RS). `SEEDS=200 FIRST=1000` runs more or different seeds.
  */
 import { describe, expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import type { InstanceReport } from "../../../node-agent/core/step/replica.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { accepted, parse, service, sitesOf, witness } from "../../support/config-builder.ts"

@@ -1,9 +1,9 @@
 /** An in-sync set is not applied to other data than it is about (SPEC RS35). The database is the model. */
 
 import { describe, expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { type Data, written } from "../../../node-agent/simulation/replicas/writes.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { accepted, type Plain, parse, service, sitesOf, witness } from "../../support/config-builder.ts"
 import { change } from "../../support/configurations.ts"

@@ -1,9 +1,9 @@
 /** Schedules in which voters of a ticket lose their state or run an older release (SPEC RS26, RS29). */
 
 import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
-import { judge } from "../../../node-agent/verdict/verdict.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { protocolVersions } from "../../../protocol/version.ts"
 import type { Schedule } from "../schedules.ts"

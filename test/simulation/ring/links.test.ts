@@ -1,8 +1,8 @@
 /** SPEC LN: several links between nodes, each of which fails, loses, delays and comes back; and what nodes report about them. */
 import { describe, expect, test } from "vitest"
-import { type LinkStatus, linksStatus } from "../../../node-agent/core/link-status.ts"
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { type LinkStatus, linksStatus } from "../../../node-agent/status/report/links.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { node, type Plain } from "../../support/config-builder.ts"
 import { configOf } from "../../support/layouts.ts"

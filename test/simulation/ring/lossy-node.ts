@@ -1,5 +1,5 @@
 /** A node that runs nothing loses datagrams, with the timings of a new cluster. What do users and operators see? */
-import { statusOf } from "../../../node-agent/core/status.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { timingsOfNewClusters } from "../../../protocol/configuration/profiles.ts"
 import { service } from "../../support/config-builder.ts"
 import { configOf, ipService, type LayoutName } from "../../support/layouts.ts"

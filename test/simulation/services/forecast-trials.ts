@@ -1,7 +1,8 @@
 /** One trial of the forecast: a cluster gets a random past, its forecast is read, and one of its failures is caused. */
-import { statusOf } from "../../../node-agent/core/status.ts"
+
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { type NodeId, nodeId, siteId, ticketName } from "../../../protocol/units.ts"
 import type { FailureForecast, ServiceForecast } from "../../../protocol/verdict.ts"
 import { calmRing } from "../../support/calm.ts"

@@ -1,9 +1,9 @@
 /** What nodes expect of a start, and what their site and the other sites make of it (SPEC S31). */
 import { expect, test } from "vitest"
 import { heartbeatWith } from "../../../node-agent/core/link/site-messages.ts"
-import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import { asciiJson } from "../../../node-agent/core/step/json.ts"
 import type { ExpectedObstacle } from "../../../node-agent/core/step/obstacle.ts"
+import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { frameLimits } from "../../../protocol/frames/frame.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"

@@ -3,7 +3,7 @@
  * there is a problem, and right about who takes over.
  */
 import { expect, test } from "vitest"
-import { judge, reasonsOf } from "../../../node-agent/verdict/verdict.ts"
+import { judge, reasonsOf } from "../../../node-agent/status/verdict/verdict.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf, calmVotes } from "../../support/calm.ts"
 import { type LayoutName, layoutNames } from "../../support/layouts.ts"

@@ -1,7 +1,7 @@
 /** A failed gate, a saved firewall that contains the gate, and a failed stop, as the whole site sees them. */
 import { expect, test } from "vitest"
 import { createRandom } from "../../../node-agent/core/step/random.ts"
-import { faultsIn } from "../../../node-agent/verdict/faults.ts"
+import { faultsIn } from "../../../node-agent/status/verdict/faults.ts"
 import { serviceName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
 import { configOf, selfLease } from "../../support/layouts.ts"

@@ -1,9 +1,9 @@
 /** SPEC A21: what real cores post, keep and page while the witness sheds load. */
 import { expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { observationOf } from "../../../node-agent/paging/observation.ts"
 import { idlePager, observe } from "../../../node-agent/paging/pager.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId, wallTime } from "../../../protocol/units.ts"
 import type { Shedding, Summary } from "../../../protocol/witness/summaries.ts"
 import { calmConfigOf } from "../../support/calm.ts"

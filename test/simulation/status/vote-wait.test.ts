@@ -1,7 +1,7 @@
 /** The survivor of a pair has to wait for a vote of the witness that the lost node held (SPEC W11). */
 import { expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
-import { judge } from "../../../node-agent/verdict/verdict.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { configOf } from "../../support/layouts.ts"
 import { answerWith } from "../world/status.ts"
 import { World } from "../world/world.ts"

@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest"
 import { clearedIn, isCleared } from "../../../node-agent/core/service/strays/cleared.ts"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId, serviceName, ticketName } from "../../../protocol/units.ts"
 import { type Plain, service, sitesOf, witness } from "../../support/config-builder.ts"
 import { change, changeableWorld } from "../../support/configurations.ts"

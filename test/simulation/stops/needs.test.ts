@@ -1,8 +1,8 @@
 /** Reasons for which a needed service stops, beside those in `schedules.ts`. The oracle checks the order. */
 import { expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
-import { findingProblems } from "../../../node-agent/verdict/services/findings.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
+import { findingProblems } from "../../../node-agent/status/verdict/services/findings.ts"
 import { nodeId, siteId } from "../../../protocol/units.ts"
 import { configOf } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"

@@ -1,7 +1,7 @@
 /** The assignment is ordered while the old lease runs out, and whatever happens until it has. */
 import { afterEach, expect, test } from "vitest"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime, trueTime } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { instant, millis, nodeId, serviceName } from "../../../protocol/units.ts"
 import { type Plain, service } from "../../support/config-builder.ts"
 import { configOf, ipService, type LayoutName } from "../../support/layouts.ts"

@@ -8,10 +8,10 @@ import { hasQuorum } from "../../../node-agent/core/quorum/rights.ts"
 import type { NodeEffect } from "../../../node-agent/core/step/effects.ts"
 import type { NodeEvent } from "../../../node-agent/core/step/events.ts"
 import type { StartHold } from "../../../node-agent/core/step/start-hold.ts"
-import { simulatedEnvelopeKeys } from "../../../node-agent/simulation/cryptography.ts"
 import type { Environment } from "../../../node-agent/simulation/environment.ts"
 import { foundServices, type Host, localTime, trueTime } from "../../../node-agent/simulation/machine.ts"
 import type { startProcess } from "../../../node-agent/simulation/process.ts"
+import { simulatedEnvelopeKeys } from "../../../node-agent/status/preview/stand-in-cipher.ts"
 import type { WorldWitness } from "./witness.ts"
 
 /** How its own agent can detect the copy. `identical`: it cannot, because address and firmware id are kept. */

@@ -4,7 +4,7 @@
  */
 import { afterAll, afterEach, beforeAll } from "vitest"
 import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
-import { judge, reasonsOf } from "../../../node-agent/verdict/verdict.ts"
+import { judge, reasonsOf } from "../../../node-agent/status/verdict/verdict.ts"
 import type { SitePlan } from "../cluster/layout.ts"
 import { waitFor } from "../cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../cluster/workplace.ts"

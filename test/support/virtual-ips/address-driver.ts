@@ -6,10 +6,10 @@
  */
 import "../runner/keep-compiled.ts"
 import { createInterface } from "node:readline"
-import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import type { ClusterHost } from "../../../node-agent/resources/context.ts"
 import { IpResource } from "../../../node-agent/resources/ip/address.ts"
 import { failedCheck, failureOf } from "../../../node-agent/resources/resource.ts"
+import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import { millis, serviceName } from "../../../protocol/units.ts"
 import { contextOf, rightOf, signal } from "../driver-context.ts"
 

@@ -6,11 +6,11 @@ import { fence, maintenance, node, service, ticket } from "../../../node-agent/c
 import { witness } from "../../../node-agent/cli/witness/witness.ts"
 import { apiSocketPath, LocalApi } from "../../../node-agent/control/api/local-api.ts"
 import type { HostStatus } from "../../../node-agent/control/messages.ts"
-import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import type { CommandResult } from "../../../node-agent/core/step/effects.ts"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
 import { monotonicNow } from "../../../node-agent/host/kernel/clock.ts"
 import { CommandFailure } from "../../../node-agent/host/output.ts"
+import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import { temporaryDirectory } from "../control/fixtures.ts"
 
 const status = {

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from "vitest"
 import { history } from "../../../node-agent/cli/history/history.ts"
 import { readDuration, readPastTime, readTime } from "../../../node-agent/cli/time.ts"
-import { timeText } from "../../../node-agent/verdict/words.ts"
+import { timeText } from "../../../node-agent/status/verdict/words.ts"
 
 const april3 = Date.UTC(2027, 3, 3, 8)
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest"
 import { Counters } from "../../../node-agent/control/metrics/counters.ts"
-import type { NodeStatus } from "../../../node-agent/core/status.ts"
+import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 
 function statusOf(owners: Readonly<Record<string, string>>, links: readonly number[]): NodeStatus {
   return {

@@ -4,7 +4,7 @@ import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { answerTo } from "../../../node-agent/control/history/answers.ts"
 import { History, historyFile, readHistory } from "../../../node-agent/control/history/history.ts"
-import type { NodeStatus } from "../../../node-agent/core/status.ts"
+import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { temporaryDirectory } from "./fixtures.ts"
 

@@ -13,8 +13,8 @@ import { describe, expect, it } from "vitest"
 import { Hooks } from "../../../node-agent/control/hooks/hooks.ts"
 import { hookProblem } from "../../../node-agent/control/hooks/program.ts"
 import { transitionsBetween } from "../../../node-agent/control/transitions.ts"
-import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import { readStat } from "../../../node-agent/host/programs/processes.ts"
+import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import { eventually, temporaryDirectory } from "./fixtures.ts"
 
 interface Overview {

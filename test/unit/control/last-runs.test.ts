@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest"
 import { History } from "../../../node-agent/control/history/history.ts"
 import { successorMetric } from "../../../node-agent/control/metrics/successor-metric.ts"
-import type { NodeStatus } from "../../../node-agent/core/status.ts"
+import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { temporaryDirectory } from "./fixtures.ts"

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { type FirewallSearch, SavedFirewall } from "../../../node-agent/control/firewall/saved-firewall.ts"
 import { watchFirewall } from "../../../node-agent/control/firewall/watch.ts"
-import { savedGateRemedy } from "../../../node-agent/verdict/advice/saved-gate.ts"
+import { savedGateRemedy } from "../../../node-agent/status/verdict/advice/saved-gate.ts"
 import { temporaryDirectory } from "./fixtures.ts"
 
 const table = (name: string) => `table ${name} { # progname node\n\tchain input {\n\t}\n}\n`

@@ -2,9 +2,9 @@
 
 import { pendingMoves } from "../../../node-agent/core/service/coordinator/placement.ts"
 import { placementOf } from "../../../node-agent/core/service/coordinator/round.ts"
-import { statusOf } from "../../../node-agent/core/status.ts"
 import { documentOf, readDocument } from "../../../node-agent/host/files/configuration-document.ts"
 import { kinds } from "../../../node-agent/resources/kinds.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { configChange } from "../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { incarnation } from "../../../protocol/units.ts"

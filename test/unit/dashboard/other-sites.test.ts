@@ -2,7 +2,7 @@
 import { setImmediate as turn } from "node:timers/promises"
 import { expect, it } from "vitest"
 import { OtherSites } from "../../../node-agent/cli/dashboard/other-sites.ts"
-import type { NodeStatus } from "../../../node-agent/core/status.ts"
+import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 
 const verdict = { condition: "healthy", sentence: "", problems: [], answers: [] }

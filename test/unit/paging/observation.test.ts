@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest"
-import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import { observationOf } from "../../../node-agent/paging/observation.ts"
+import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import { nodeId, wallTime } from "../../../protocol/units.ts"
 import type { ReportedEvent, Summary } from "../../../protocol/witness/summaries.ts"
 import { incidentId, type PlacedEvent } from "../../../worker/alerts/incident.ts"

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest"
-import { simulatedCryptography } from "../../../node-agent/simulation/cryptography.ts"
+import { simulatedCryptography } from "../../../node-agent/status/preview/stand-in-cipher.ts"
 import { sealTagBytes } from "../../../protocol/frames/datagram.ts"
 
 const cryptography = simulatedCryptography(() => ({ kind: "sending", key: "2.1", former: "1.0" }))

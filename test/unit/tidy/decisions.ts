@@ -89,7 +89,7 @@ describe.each(decisions)("$question", ({ inputs, decidedIn, alsoReadBy, instead,
     for (const file of inAgent(
       "cli/new.ts",
       "preview/new.ts",
-      "core/forecast/new.ts",
+      "status/forecast/new.ts",
       "core/service/plan/new.ts",
     ))
       expect(copiesIn(file, line)).toHaveLength(1)

@@ -141,14 +141,14 @@ const parts: readonly Part[] = [
   },
   {
     name: "preview",
-    prefixes: ["node-agent/preview/"],
+    prefixes: ["node-agent/status/preview/"],
     mayImport: [...allOf("protocol"), ...allOf("core"), "kinds", "simulation"],
     packages: "sealed",
   },
   {
     name: "verdict",
     typesOf: ["control", "host/http"],
-    prefixes: ["node-agent/verdict/"],
+    prefixes: ["node-agent/status/verdict/"],
     mayImport: [...allOf("protocol"), ...allOf("core"), "kinds", "preview", "dashboard"],
     packages: "sealed",
   },
@@ -251,9 +251,9 @@ describe("imports", () => {
   it.each([
     ["node-agent/processes/control.ts", "../cli/table.ts", "agent may not import cli"],
     ["node-agent/realtime/agent.ts", "../cli/table.ts", "host may not import cli"],
-    ["node-agent/verdict/verdict.ts", "../cli/table.ts", "verdict may not import cli"],
+    ["node-agent/status/verdict/verdict.ts", "../cli/table.ts", "verdict may not import cli"],
     ["worker/index.ts", "../node-agent/cli/table.ts", "worker may not import cli"],
-    ["node-agent/verdict/verdict.ts", "node:fs", "verdict imports no packages"],
+    ["node-agent/status/verdict/verdict.ts", "node:fs", "verdict imports no packages"],
   ])("%s would be refused %s", (file, specifier, reason) => {
     const part = partOf(file)
     expect(part && refusal(part, file, specifier)).toBe(reason)

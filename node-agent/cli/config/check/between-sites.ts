@@ -10,7 +10,7 @@ import {
   witnessUseWithoutWan,
 } from "../../../../protocol/proof-sheet/wan.ts"
 import { freePlan, witnessCost } from "../../../../protocol/proof-sheet/workers-plan.ts"
-import { duration } from "../../../verdict/words.ts"
+import { duration } from "../../../status/verdict/words.ts"
 import { aligned } from "../../table.ts"
 import { count, isOwnWitness } from "./proof-sheet.ts"
 

@@ -4,10 +4,10 @@ import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configur
 import { kindIn } from "../../../../protocol/configuration/kind.ts"
 import type { SiteId } from "../../../../protocol/units.ts"
 import { ticketStatusOf } from "../../../core/replicated/activation-epoch.ts"
-import type { NodeStatus } from "../../../core/status.ts"
 import type { Line } from "../../../host/output.ts"
 import { failure } from "../../../host/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
+import type { NodeStatus } from "../../../status/report/status.ts"
 
 type Epochs = Pick<NodeStatus, "rights" | "services">
 

@@ -4,10 +4,10 @@ import { isSameData } from "../../../../protocol/canonical.ts"
 import { configChange } from "../../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { Line } from "../../../host/output.ts"
-import { type ClusterFacts, clusterModel } from "../../../preview/cluster-model.ts"
-import { type Survival, strandingsIn, strandingText, survivalOf } from "../../../preview/survival.ts"
 import { kinds } from "../../../resources/kinds.ts"
-import { duration } from "../../../verdict/words.ts"
+import { type ClusterFacts, clusterModel } from "../../../status/preview/cluster-model.ts"
+import { type Survival, strandingsIn, strandingText, survivalOf } from "../../../status/preview/survival.ts"
+import { duration } from "../../../status/verdict/words.ts"
 import { type NodeFindings, unableNodes } from "./preflight.ts"
 
 export interface FailoverChanges {

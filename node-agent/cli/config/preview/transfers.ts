@@ -2,9 +2,9 @@
 import { unsafeTransfers } from "../../../../protocol/configuration/change/holdings.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { ServiceName, SiteId } from "../../../../protocol/units.ts"
-import type { NodeStatus } from "../../../core/status.ts"
 import { failure } from "../../../host/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
+import type { NodeStatus } from "../../../status/report/status.ts"
 import { type Step, stoppable } from "../steps.ts"
 
 /** Throws if the change would get stuck after its first step, which removes services, or lose an order. */

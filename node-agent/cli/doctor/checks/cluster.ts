@@ -1,7 +1,7 @@
 /** Checks that the cluster as a whole survives the failures that it is designed for. */
 import { addReceiver } from "../../../host/witness/receivers.ts"
-import { doubtsIn } from "../../../verdict/threats.ts"
-import { judge, type Problem } from "../../../verdict/verdict.ts"
+import { doubtsIn } from "../../../status/verdict/threats.ts"
+import { judge, type Problem } from "../../../status/verdict/verdict.ts"
 import { type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
 
 const seeStatus = "quorumbeat status"

@@ -3,7 +3,7 @@ import { gatedOf } from "../../../../protocol/configuration/kind.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { gateFaultText } from "../../../core/step/obstacle.ts"
 import { kinds } from "../../../resources/kinds.ts"
-import { savedGateRemedy } from "../../../verdict/advice/saved-gate.ts"
+import { savedGateRemedy } from "../../../status/verdict/advice/saved-gate.ts"
 import { asRoot, type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
 import type { Machine } from "../machine.ts"
 

@@ -1,6 +1,6 @@
 /** Kernel, memory, CPUs and watchdog. */
 import { release } from "node:os"
-import { profileFaults } from "../../../verdict/profile.ts"
+import { profileFaults } from "../../../status/verdict/profile.ts"
 import { asRoot, type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
 import type { Machine } from "../machine.ts"
 

@@ -1,8 +1,8 @@
 /** Checks that the ring's datagrams reach the peers. Only real packets can make one of them pass. */
 import { isIPv6 } from "node:net"
 import { datagramBytesMax } from "../../../../protocol/frames/frame.ts"
-import { mtuAdvice } from "../../../verdict/advice/advice.ts"
-import { ringKeyProblem } from "../../../verdict/links.ts"
+import { mtuAdvice } from "../../../status/verdict/advice/advice.ts"
+import { ringKeyProblem } from "../../../status/verdict/links.ts"
 import { type Check, type Finding, fail, faultsOr, unknown, warn, withAgent } from "../check.ts"
 import { iptablesBlocks } from "../firewall/iptables.ts"
 import { nftablesBlocks } from "../firewall/nftables.ts"

@@ -2,11 +2,11 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { elapsed } from "../../../../protocol/units.ts"
-import type { NodeStatus } from "../../../core/status.ts"
 import type { Obstacle } from "../../../core/step/obstacle.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
 import { kindOf } from "../../../resources/kinds.ts"
 import { failureOf, type Resource, type StandbyState } from "../../../resources/resource.ts"
+import type { NodeStatus } from "../../../status/report/status.ts"
 
 /** Time in ms for the first results of the required checks. Then a script is called without them. */
 const resultTimeout = 10_000

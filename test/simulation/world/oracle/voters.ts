@@ -6,8 +6,8 @@
 import { compareSetNumbers, noSet, withSets } from "../../../../node-agent/core/replicated/in-sync.ts"
 import type { InSyncSet } from "../../../../node-agent/core/step/replica.ts"
 import { witnessVoter } from "../../../../node-agent/core/ticket/votes.ts"
-import { unsealed } from "../../../../node-agent/simulation/cryptography.ts"
 import type { Host } from "../../../../node-agent/simulation/machine.ts"
+import { unsealed } from "../../../../node-agent/status/preview/stand-in-cipher.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { ticketVoters } from "../../../../protocol/configuration/votes.ts"
 import {

@@ -4,7 +4,7 @@ import { join } from "node:path"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { explain, explanationOf } from "../../../../node-agent/cli/explain/explain.ts"
 import { rules } from "../../../../node-agent/cli/explain/rules.ts"
-import { refusals } from "../../../../node-agent/verdict/advice/witness-reasons.ts"
+import { refusals } from "../../../../node-agent/status/verdict/advice/witness-reasons.ts"
 import { requestReasons } from "../../../../worker/common/errors.ts"
 
 async function explained(...words: readonly string[]): Promise<string> {

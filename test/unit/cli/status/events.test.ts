@@ -1,6 +1,6 @@
 import { expect, test } from "vitest"
 import { warningsIn } from "../../../../node-agent/cli/status/events.ts"
-import type { NodeStatus } from "../../../../node-agent/core/status.ts"
+import type { NodeStatus } from "../../../../node-agent/status/report/status.ts"
 
 test("services that lost their lease share one warning, which leaves out removed ones", () => {
   const names = ["a", "b", "c", "d", "e", "f", "g"]

@@ -1,9 +1,9 @@
 /** The commands of this release with an agent that sends sentences and no codes. */
 
 import { expect, test } from "vitest"
-import { type NodeStatus, statusOf } from "../../../../node-agent/core/status.ts"
-import { withReasonCodes } from "../../../../node-agent/verdict/older-agents.ts"
-import { threatsIn } from "../../../../node-agent/verdict/threats.ts"
+import { type NodeStatus, statusOf } from "../../../../node-agent/status/report/status.ts"
+import { withReasonCodes } from "../../../../node-agent/status/verdict/older-agents.ts"
+import { threatsIn } from "../../../../node-agent/status/verdict/threats.ts"
 import { codeOfAnswer } from "../../../../protocol/released-texts.ts"
 import { siteId } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"

@@ -4,9 +4,9 @@
 import { describe, expect, it } from "vitest"
 import type { ForwardingQuestion } from "../../../../node-agent/control/api/forwarding.ts"
 import { type Local, Router } from "../../../../node-agent/control/api/router.ts"
-import type { NodeStatus } from "../../../../node-agent/core/status.ts"
 import { refused } from "../../../../node-agent/core/step/effects.ts"
 import type { OperatorCommand } from "../../../../node-agent/core/step/events.ts"
+import type { NodeStatus } from "../../../../node-agent/status/report/status.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { serviceName } from "../../../../protocol/units.ts"
 

@@ -2,8 +2,8 @@ import { existsSync, readdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { type Sequence, stopAll } from "../../../../node-agent/control/services/sequence/sequence.ts"
-import type { NodeStatus } from "../../../../node-agent/core/status.ts"
 import type { CommandResource } from "../../../../node-agent/resources/command/description.ts"
+import type { NodeStatus } from "../../../../node-agent/status/report/status.ts"
 import { millis } from "../../../../protocol/units.ts"
 import {
   clusterConfig,

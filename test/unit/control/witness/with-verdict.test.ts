@@ -3,7 +3,7 @@
 import { expect, it } from "vitest"
 import type { StatusAnswer } from "../../../../node-agent/control/api/local-api.ts"
 import { withVerdict } from "../../../../node-agent/control/witness/with-verdict.ts"
-import type { Verdict } from "../../../../node-agent/verdict/verdict.ts"
+import type { Verdict } from "../../../../node-agent/status/verdict/verdict.ts"
 import {
   epoch,
   incarnation,

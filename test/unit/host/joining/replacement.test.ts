@@ -1,8 +1,8 @@
 import { expect, test } from "vitest"
 import { newClusterText, withNode } from "../../../../node-agent/cli/config/text/cluster-text.ts"
 import { refusalOfMachine, refusalOfReplacement } from "../../../../node-agent/cli/joining/replacement.ts"
-import type { NodeStatus } from "../../../../node-agent/core/status.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
+import type { NodeStatus } from "../../../../node-agent/status/report/status.ts"
 import { accepted, key } from "../../../support/config-builder.ts"
 
 test.each([

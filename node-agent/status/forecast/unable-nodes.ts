@@ -1,0 +1,26 @@
+/** The members that cannot run a service, as the status lists them (SPEC S23, S31). */
+import type { ServiceName } from "../../../protocol/units.ts"
+import { expectedObstacleIn, obstacleIn } from "../../core/replicated/cause.ts"
+import { checkObstacle } from "../../core/service/checks/status.ts"
+import type { ServiceState } from "../../core/service/state.ts"
+import { nameOf } from "../../core/step/step.ts"
+
+export interface UnableNode {
+  readonly node: string
+  readonly cause: string
+  readonly detail: string
+  /** A precheck found it. The node still tries if no other one is eligible. */
+  readonly expected?: true
+}
+
+export function unableNodes(node: ServiceState, name: ServiceName): readonly UnableNode[] {
+  const service = node.config.services.find((each) => each.name === name)
+  return [...(node.view?.phases ?? [])].flatMap(([member, phases]) => {
+    const reported = phases.get(name)
+    const obstacle = reported?.phase === "stopped" ? expectedObstacleIn(reported) : undefined
+    if (reported === undefined || service?.nodes.includes(member) !== true) return []
+    const expected = obstacleIn(reported) === undefined && { expected: true as const }
+    const found = obstacle ? { ...obstacle, ...expected } : checkObstacle(node, service, member)
+    return found === undefined ? [] : [{ node: nameOf(node, member), ...found }]
+  })
+}

@@ -1,0 +1,44 @@
+/** What operators are told about a forced quorum. */
+
+import { type Advice, command, fixOf, remedy } from "../../../protocol/remedy.ts"
+import type { NodeStatus } from "../report/status.ts"
+import type { Problem } from "./verdict.ts"
+
+export function forceWarning({ node, services }: NodeStatus, off: readonly string[]): readonly string[] {
+  const names = off.join(", ")
+  return [
+    `You assert that these nodes are powered off: ${names}. They will not be fenced.`,
+    `If one of them is running, services run twice until it reaches ${node.name}. It then continues, and what was written here is given up.`,
+    `If they start while they cannot reach ${node.name}, services may also run twice, until they reach it and yield.`,
+    `To prevent that, repair the network to ${node.name} before you power them on, or keep their agents stopped until it works.`,
+    `${node.name} may have missed orders and configuration changes. A service that was stopped while it was away starts again.`,
+    ...services
+      .filter(({ replicas }) => replicas !== undefined)
+      .map(
+        ({ name }) =>
+          `${name} is not promoted, because its copy here may lack acknowledged writes. To give those up: quorumbeat service accept-loss ${name} NODE`,
+      ),
+    `The forced quorum ends when enough voters are back. If ${node.name} or its agent restarts before that, check again and repeat this command.`,
+  ]
+}
+
+export function forcedFaults({ forced, services }: NodeStatus): readonly Problem[] {
+  if (forced === undefined) return []
+  const { node, here, off } = forced
+  const text = `quorum is forced on ${node}${off === undefined ? "" : `, without ${off.join(", ")}`}`
+  const fix = here
+    ? `Bring the missing voters back. Repair the network to ${node} before you power a node on.`
+    : `Repair the network to ${node}. The forced quorum ends when enough voters reach it.`
+  const isTwice = !here && services.some(({ state }) => state === "running")
+  return [
+    { text: isTwice ? `${text}, so the services here may be running twice` : text, fix, critical: true },
+  ]
+}
+
+/** Adds the command to the advice for a lost quorum or ticket, if it would be accepted. */
+export function withForceAdvice({ forceable }: NodeStatus, advice: Advice): Advice {
+  const end = fixOf(advice).fix?.endsWith(".") ? "" : "."
+  return forceable === undefined
+    ? advice
+    : remedy`${advice}${end} In an emergency, make sure that the absent nodes are powered off, then run ${command(`quorumbeat quorum force --off ${forceable.join(",")}`)}`
+}

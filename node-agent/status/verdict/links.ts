@@ -1,0 +1,149 @@
+import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
+import { command, remedy } from "../../../protocol/remedy.ts"
+import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
+import type { StatusAnswer } from "../../control/api/local-api.ts"
+import { problemOf } from "./findings.ts"
+import { unknownBecause } from "./next-failure.ts"
+import { flappingFaults, unheardFault } from "./ring-faults.ts"
+import type { NextFailure, Problem } from "./verdict.ts"
+
+type Status = StatusAnswer["status"]
+type Peer = Status["peers"][number]
+
+export function ringKeyProblem(node: string, from: Viewpoint = onThisNode): Problem {
+  return problemOf({ code: "other-ring-key", node, self: from.node })
+}
+
+export const spareAdvice = {
+  hangs: remedy`Repair the disk or the path to it. For the kernel's messages: ${command("journalctl -k")}`,
+  slow: { fix: "Use a faster disk, or raise lease_ms and retransmit_ms, which raises the limit." },
+} as const
+
+export function linkFaults(answer: StatusAnswer, from: Viewpoint = onThisNode): readonly Problem[] {
+  const { peers, sites, flapping = [] } = answer.status
+  const silent = sites.filter(({ state }) => state === "silent")
+  const isSilent = (site: string): boolean => silent.some(({ name }) => name === site)
+  const flaps = (name: string): boolean => flapping.some((each) => each.peers.includes(name))
+  const away = peers.filter(({ name, state, site }) => state !== "alive" && !isSilent(site) && !flaps(name))
+  return [
+    ...flappingFaults(answer.status),
+    ...away.flatMap((peer) =>
+      orElse(whyUnheard(answer, peer, from), unheardFault(answer.status, peer) ?? absence(peer)),
+    ),
+    ...peers.filter(({ state }) => state === "alive").flatMap((peer) => downLinks(answer, peer)),
+    ...silent.flatMap(({ name }) =>
+      orElse(
+        peers.filter(({ site }) => site === name).flatMap((peer) => whyUnheard(answer, peer, from)),
+        {
+          text: `site ${name} is silent`,
+          ...remedy`Check its power and the network between the sites: ${command(`quorumbeat ping ${peers.find(({ site }) => site === name)?.name}`)}`,
+        },
+      ),
+    ),
+    ...hiddenFaults(answer, from),
+  ]
+}
+
+function orElse(causes: readonly Problem[], otherwise: Problem): readonly Problem[] {
+  return causes.length > 0 ? causes : [otherwise]
+}
+
+function absence({ name, state, heard_ms }: Peer): Problem {
+  return problemOf({ code: "node-absent", node: name, state, wasHeard: heard_ms !== undefined })
+}
+
+/** Rejected datagrams prove nothing, so they only explain a silence, and are never a fault by themselves. */
+function whyUnheard(answer: StatusAnswer, peer: Peer, from: Viewpoint): readonly Problem[] {
+  return peer.other_ring_key === true ? [ringKeyProblem(peer.name, from)] : wrongAddresses(answer, peer)
+}
+
+function wrongAddresses({ host }: StatusAnswer, { id, name }: Peer, onLink?: number): readonly Problem[] {
+  return (host.foreign_senders ?? [])
+    .filter(({ node, link }) => node === id && (onLink === undefined || link === onLink))
+    .map(({ link, address, expected }) => ({
+      text: `datagrams of node ${name} arrive from ${address} instead of ${expected}, and are discarded`,
+      fix: `Make the NAT or the route send them from ${expected}. If the new address is intended, change ${link === "wan" ? "wan" : "links"} of ${name} in cluster.toml.`,
+    }))
+}
+
+function downLinks(answer: StatusAnswer, peer: Peer): readonly Problem[] {
+  const isExplained = (link: number): boolean =>
+    (answer.host.spare_links ?? []).some((each) => each.link === link - 1 && each.trouble !== undefined)
+  return peer.links
+    .filter(({ state, link }) => state === "down" && !isExplained(link))
+    .flatMap(({ link, address }) =>
+      orElse(
+        wrongAddresses(answer, peer, link - 1),
+        problemOf({ code: "link-down", node: peer.name, link, isSpare: isSpareText(address) }),
+      ),
+    )
+}
+
+/** Faults that stop nothing now, but may make the next failover fail. */
+function hiddenFaults({ status, host }: StatusAnswer, from: Viewpoint): readonly Problem[] {
+  const disks = (host.spare_links ?? []).flatMap(({ link, address, trouble }) =>
+    trouble === undefined
+      ? []
+      : {
+          text: `link ${link + 1}, ${address}: ${trouble.text}`,
+          ...spareAdvice[trouble.kind],
+        },
+  )
+  return [
+    ...status.peers.flatMap((peer) => blackHoles(status, peer)),
+    ...status.sites.flatMap((site) => siteFaults(status, site, from)),
+    ...disks,
+  ]
+}
+
+function blackHoles({ node }: Status, { name, site, drops_large_frames = [] }: Peer): readonly Problem[] {
+  return drops_large_frames.map((link) =>
+    problemOf({ code: "drops-large-frames", node: name, link: site === node.site ? link : "wan" }),
+  )
+}
+
+function siteFaults(
+  { configuration, node }: Status,
+  site: Status["sites"][number],
+  from: Viewpoint,
+): readonly Problem[] {
+  const { name, configuration_version: version = 0 } = site
+  const own = configuration.version
+  const [older, newer] = version < own ? [name, node.site] : [node.site, name]
+  const differs =
+    version === own
+      ? {
+          text: `site ${name} has a different configuration than ${from.site}, with the same version ${own}`,
+          ...remedy`If each site has accepted a change of its own, give the right file version ${String(own + 1)}, and apply it at the site that has it: ${command("quorumbeat config apply FILE")}. If a file was edited by hand, copy the right one to the nodes of the other site, and restart their agents.`,
+        }
+      : {
+          text: `site ${name} has configuration version ${version}, and ${from.site} has version ${own}`,
+          ...remedy`Site ${older} gets a change of config apply automatically; to find what blocks it: ${command("quorumbeat doctor --only path-mtu")}. If the file was edited by hand, copy cluster.toml from site ${newer} to its nodes, and restart their agents.`,
+        }
+  const unheard = {
+    text: `site ${name} does not hear ${from.site}`,
+    ...remedy`Check the firewalls and the NAT in that direction. For the cause, run at site ${name}: ${command("quorumbeat status")}`,
+  }
+  return [
+    ...(site.configuration_differs === true ? [differs] : []),
+    ...(site.hears_this_site === false ? [unheard] : []),
+  ]
+}
+
+/** Why no failure is known to be survived. */
+export function pathDoubts({ status, host }: StatusAnswer): readonly string[] {
+  // The core learns of a disk's trouble only with the next health sample.
+  const disks = (host.spare_links ?? []).flatMap(({ trouble }) => trouble?.text ?? [])
+  return [...new Set(status.path_doubts?.map(({ reason }) => reason) ?? disks)]
+}
+
+export function withLinkDoubts(next: NextFailure, answer: StatusAnswer): NextFailure {
+  const doubts = pathDoubts(answer)
+  if (next.outcome !== "survived" || doubts.length === 0) return next
+  return unknownBecause(doubts.join("; "))
+}
+
+/** Why this site cannot be sure to take over from another one. */
+export function doubtBetweenSites({ status }: Pick<StatusAnswer, "status">): string | undefined {
+  return status.path_doubts?.find(({ between_sites }) => between_sites)?.reason
+}

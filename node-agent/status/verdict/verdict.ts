@@ -1,0 +1,317 @@
+/**
+ * Evaluates a status, in this order: are all services running that should be; what else is wrong, and how
+ * to fix it; would the cluster survive the next failure? `status`, `check`, `doctor`, the node's dashboard
+ * and the metrics all show the result of `judge`, and derive no verdict of their own.
+ */
+
+import { remedyIn } from "../../../protocol/released-texts.ts"
+import { type Advice, command, fixOf, type Remedy, remedy } from "../../../protocol/remedy.ts"
+import type { Outcome, VerdictSummary } from "../../../protocol/verdict.ts"
+import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
+import type { StatusAnswer } from "../../control/api/local-api.ts"
+import { holdText, type StartHold } from "../../core/step/start-hold.ts"
+import { logAdvice, unableAdvice } from "./advice/advice.ts"
+import { faultsIn } from "./faults.ts"
+import { type ClusterFinding, problemOf } from "./findings.ts"
+import { withForceAdvice } from "./forced.ts"
+import { doubtBetweenSites, withLinkDoubts } from "./links.ts"
+import { nextFailureOf, unknownBecause, withLeaseWarning } from "./next-failure.ts"
+import { adviceForFlaws } from "./services/copies.ts"
+import { siteLossProblems } from "./site-loss.ts"
+import { threatsIn } from "./threats.ts"
+import { lostTickets, primaryDownIn, standbyLines, standbysIn, whereaboutsIn } from "./whereabouts.ts"
+import { shownReason } from "./words.ts"
+
+/** Exit statuses of `quorumbeat status`. */
+export const verdictStatus = { healthy: 0, degraded: 1, "no-rights": 2, hangs: 3 } as const
+
+export interface Problem {
+  readonly text: string
+  /** A command or other advice; undefined if the text includes it, or the problem clears automatically. */
+  readonly fix: string | undefined
+  readonly commands?: Remedy["commands"]
+  /** A fault of a running service that pages as critical, such as blocked writes. */
+  readonly critical?: true
+  /** The problem as data, if displays join it with others of its kind. */
+  readonly finding?: ClusterFinding
+}
+
+export interface NextFailure {
+  readonly outcome: Outcome
+  /** The outcome in one line. */
+  readonly text: string
+  /** What `text` says besides the outcome, as a clause. */
+  readonly because?: string
+  /** Failures that are not covered, or whose effect is unknown. `threats` has the others. */
+  readonly details: readonly string[]
+}
+
+export interface Verdict extends VerdictSummary {
+  /** Decides the exit status. `state` is finer: it tells `service-down` from `degraded`. */
+  readonly kind: keyof typeof verdictStatus
+  readonly next_failure: NextFailure
+  /** Services that should run here and do not. */
+  readonly not_running: readonly Problem[]
+  readonly faults: readonly Problem[]
+  /** Failures that would stop a service, although the configuration should cover them. */
+  readonly threats: readonly Problem[]
+  /** Failures that the configuration does not cover. They do not make a status degraded. */
+  readonly limits: readonly string[]
+  /** Services with `other_sites = "in-sync"` that are not known to survive the loss of their site. */
+  readonly site_loss: readonly Problem[]
+  /** Whether this site would take over the services of other sites. Does not make a status degraded. */
+  readonly standby_site: readonly string[]
+}
+
+/** Age in ms from which the real-time process is considered to hang. A status arrives every second. */
+const ageMax = 5_000
+
+const holdAdvice: Readonly<Record<StartHold["kind"], Advice>> = {
+  "other-machine": remedy`If this machine is a copy, stop its agent. If the node has moved here permanently: ${command("quorumbeat node adopt --yes")}`,
+  "no-ring-address":
+    "If this machine is a copy, stop its agent. If its cluster.toml is outdated, copy that from another node and restart the agent. Otherwise bring up one of the addresses; the agent then continues.",
+}
+
+export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdict {
+  const { age_ms, status } = answer
+  const nothing = { not_running: [], threats: [], limits: [], site_loss: [], standby_site: [] }
+  if (age_ms > ageMax || (answer.overdue === true && age_ms > rightsLastFor(status))) {
+    const text = `the real-time process has not reported for ${age_ms} ms`
+    return {
+      ...{ kind: "hangs", state: "hangs", ...nothing },
+      faults: [{ text, ...remedy`Read ${command("journalctl -u quorumbeat")}, then restart the agent.` }],
+      next_failure: unknownBecause("the status is out of date"),
+      services: status.services.map(({ name }) => ({ name, runs: "unknown" })),
+    }
+  }
+  const services = whereaboutsIn(status)
+  const noRights = (...faults: readonly Problem[]): Verdict => ({
+    ...{ kind: "no-rights", state: "no-rights", ...nothing, faults, services },
+    next_failure: unknownBecause(`services may not run on ${from.node}`),
+  })
+  if (status.start_hold !== undefined) {
+    const fault = { text: holdText(status.start_hold), ...fixOf(holdAdvice[status.start_hold.kind]) }
+    return noRights(fault)
+  }
+  if (seemsRemoved(status))
+    return noRights({
+      text: `the witness refuses ${from.node}: unknown-key, and the rest of the cluster does not answer`,
+      ...removedAdvice,
+    })
+  if (status.membership !== "operational") {
+    const text = `membership is ${status.membership}`
+    return noRights({ text, fix: undefined }, ...faultsIn(answer, from))
+  }
+  if (!status.rights.voice.held) {
+    // The refusal is listed as a separate fault, with the right advice.
+    const { reason } = status.witness
+    const isRefused = ["refused:counter-not-rising", "node-runs-elsewhere", "restored"].includes(reason ?? "")
+    const fix = isRefused ? undefined : withForceAdvice(status, quorumAdvice(status.rights.voice))
+    const text = `this membership has no quorum, so nothing may run ${from.here}`
+    return noRights({ text, ...fixOf(fix) }, ...faultsIn(answer, from))
+  }
+  const isForced = status.forced?.here === true
+  const found = {
+    not_running: notRunning(status),
+    faults: faultsIn(answer, from),
+    // The forecast counts ordinary votes.
+    ...(isForced ? { threats: [], limits: [] } : threatsIn(status, from)),
+    site_loss: siteLossProblems(status),
+    standby_site: standbyLines(standbysIn(status, doubtBetweenSites(answer))),
+    services,
+  }
+  const kind = reasonsOf(found).length === 0 ? "healthy" : "degraded"
+  const state = found.not_running.length > 0 ? "service-down" : kind
+  if (isForced)
+    return {
+      kind,
+      state,
+      ...found,
+      next_failure: unknownBecause(`the forced quorum depends on ${status.forced?.node}`),
+    }
+  const next = withLinkDoubts(nextFailureOf(status, found), answer)
+  return { kind, state, ...found, next_failure: withLeaseWarning(next, status) }
+}
+
+const removedAdvice = remedy`This node was probably removed. Run ${command("quorumbeat status")} on a node that runs the services. If that does not list this node, uninstall Quorumbeat here.`
+
+/** All other faults of such a node follow from its removal, and their advice would mislead. */
+function seemsRemoved({ witness, rights, sites, peers, node }: StatusAnswer["status"]): boolean {
+  if (witness.reason !== "refused:unknown-key" || peers.length === 0) return false
+  if (!rights.voice.held) return peers.every(({ state }) => state === "down")
+  const isCutOff =
+    sites.length > 1 && sites.every(({ name, state }) => name === node.site || state === "silent")
+  return isCutOff && !rights.mandates.some(({ held }) => held)
+}
+
+function quorumAdvice(quorum: StatusAnswer["status"]["rights"]["voice"]): string {
+  const { witness_vote_free_in_ms: voteFreeIn, without_record: forgetful } = quorum
+  if (forgetful !== undefined)
+    return `Start the other nodes of the site. A node that has lost its state.json (${forgetful.join(", ")}) has no vote until it has caught up with them.`
+  if (voteFreeIn === undefined)
+    return "Start the other nodes of the site, or repair the connection to them or to the witness."
+  const seconds = Math.ceil(voteFreeIn / 1_000)
+  return `Other nodes of the site hold the witness's vote. If they are down, it is free in ${seconds} s. Otherwise repair the connection to them.`
+}
+
+/** Time in ms after a status until the first of its rights expires, unless it is renewed. */
+function rightsLastFor({ rights }: StatusAnswer["status"]): number {
+  const others = [rights.voice, ...rights.mandates].flatMap(({ remaining_ms }) => remaining_ms ?? [])
+  return Math.min(rights.ring_lease_ms ?? 0, ...others)
+}
+
+/** The reasons why a status is not healthy, most urgent first. */
+export function reasonsOf({
+  not_running,
+  faults,
+  threats,
+  site_loss,
+}: Pick<Verdict, "not_running" | "faults" | "threats" | "site_loss">): readonly string[] {
+  return [...not_running, ...faults, ...threats, ...site_loss].map(({ text }) => text)
+}
+
+type Service = StatusAnswer["status"]["services"][number]
+
+function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
+  return [
+    ...lostTickets(status).map(({ ticket, holder }) => ({
+      text:
+        // Two silent sites may be a majority, without the witness.
+        holder === undefined && status.sites.filter(({ state }) => state === "silent").length < 2
+          ? `no site holds ticket ${ticket}, so its services are not running anywhere`
+          : `no site is known to hold ticket ${ticket}, so its services may not be running anywhere`,
+      ...fixOf(
+        status.sites.some(({ state }) => state === "silent")
+          ? withForceAdvice(status, adviceWhileSilent(status, ticket))
+          : adviceAmongReachable(
+              status,
+              status.services.find(
+                (each) => each.ticket === ticket && dataReasons.includes(each.reason_code),
+              ),
+            ),
+      ),
+    })),
+    ...status.services.flatMap(({ name, at_holder: there }) =>
+      there?.state === "down" ? problemOf({ code: "down-at-site", service: name, site: there.site }) : [],
+    ),
+    ...status.services.flatMap((service) => {
+      const down = primaryDownIn(service)
+      const where = service.at_holder ? `at site ${service.at_holder.site}` : `on ${service.owner}`
+      if (down !== undefined)
+        return [
+          {
+            text: `service ${service.name} ${where}: ${down.text}`,
+            ...fixOf(down.fix && remedyIn(down.fix)),
+          },
+        ]
+      const outage = outageOf(service)
+      return outage === undefined ? [] : problemOf({ ...outage, remedy: remedyFor(service, status) })
+    }),
+  ]
+}
+
+/** Agents of version 0.1.0 do not say whether a service is expected to run, or down. */
+function outageOf(service: Service): (ClusterFinding & { readonly code: "not-running" }) | undefined {
+  const { name, state, owner, down, expected } = service
+  const outage = { code: "not-running", service: name, state, reason: shownReason(service) } as const
+  if (down) return { ...outage, state: "down" }
+  if (state === "blocked" || state === "failed") return outage
+  // An operator may have stopped it on purpose. The faults say what was found.
+  if (state === "unknown" && service.maintenance) return undefined
+  if (expected !== true || state === "running") return undefined
+  return state === "stopped" ? outage : { ...outage, owner }
+}
+
+/** Whether the verdict already gives the reason why the service is not running. */
+export function explainsOutage({ not_running }: Verdict, service: string): boolean {
+  return not_running.some(({ finding }) => finding?.code === "not-running" && finding.service === service)
+}
+
+/** Why a site does not claim the ticket of a service with replicas. */
+const dataReasons: readonly Service["reason_code"][] = ["data-elsewhere", "newer-data-possible"]
+
+const decision = (service: string): Advice =>
+  remedy`Choose the last primary, and run at its site: ${command(`quorumbeat service accept-loss ${service} NODE --yes`)}`
+
+/** A site that needs a forced quorum can accept a loss only afterwards. */
+function adviceWhileSilent({ services, forceable, witness }: StatusAnswer["status"], ticket: string): Advice {
+  const lacking = services.find((each) => each.ticket === ticket && each.reason_code === "data-elsewhere")
+  return lacking === undefined || (forceable !== undefined && witness.state !== "ok")
+    ? "Repair the network between the sites, or their connection to the witness."
+    : remedy`Bring back the site that has all writes of ${lacking.name}. If it is destroyed: ${command(`quorumbeat service accept-loss ${lacking.name} NODE --yes`)}`
+}
+
+/** For a wait that the network between the sites does not cause. `doubted` waits for proof of its data. */
+function adviceAmongReachable({ witness }: StatusAnswer["status"], doubted: Service | undefined): Advice {
+  if (witness.state === "quarantined" || witness.state === "unreachable")
+    return "The sites reach each other. First correct the fault of the witness, at each site."
+  if (doubted === undefined)
+    return remedy`The sites reach each other. If this persists, run ${command("quorumbeat status")} at the other sites.`
+  return remedy`The sites reach each other. If this lasts over a minute and no site reports another fault, too many voters have lost their state. ${decision(doubted.name)}`
+}
+
+function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | undefined {
+  const { name, state, reason_code, failures, unable = [], awaited_sites, needs_decision } = service
+  if (status.forced?.here === true && service.excluded?.some(({ code }) => code === "not-in-sync"))
+    return remedy`Bring the other nodes back, or give up the writes that only they have: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
+  if (service.forked_on !== undefined)
+    return remedy`${service.forked_on} took writes under a forced quorum that ended early. Choose whose data to keep: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
+  if (needs_decision === true)
+    return remedy`Too many voters have lost their state to tell which node has all writes. ${decision(name)}`
+  if (awaited_sites !== undefined) {
+    const silent = awaited_sites.filter(
+      (site) => !status.sites.some((each) => each.name === site && each.state === "alive"),
+    )
+    if (silent.length === 0) return adviceAmongReachable(status, service)
+    return remedy`Bring back ${silent.join(" or ")}, or the link to it. If it is destroyed: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
+  }
+  if (reason_code === "needs-confirmation") {
+    const [only, ...others] = service.reason_nodes ?? []
+    if (status.peers.some((peer) => peer.state === "alive" && service.reason_nodes?.includes(peer.name)))
+      return remedy`It starts once all these nodes are up and have stopped it. Otherwise make sure that none runs it, then run for each: ${command("quorumbeat fence confirm NODE --yes")}`
+    return only === undefined || others.length > 0
+      ? remedy`Make sure that these nodes are off, then run ${command("quorumbeat fence confirm NODE --yes")}.`
+      : remedy`Make sure that ${only} is off, then run ${command(`quorumbeat fence confirm ${only} --yes`)}.`
+  }
+  if (reason_code === "conflicting-data")
+    return "Choose the node whose data to keep. On each other one, stop the agent and the server, move the data directory's contents elsewhere, and start the agent."
+  if (service.excluded?.length && service.excluded.every(({ code }) => code === "behind"))
+    return remedy`Another site has the data. Give ${name} its own ticket, or move all services there: ${command(`quorumbeat ticket move ${service.ticket} SITE`)}`
+  if (state === "blocked") return undefined
+  // The reason says what to do, and no obstacle matters before that.
+  if (reason_code === "stop-failed") return undefined
+  const forData =
+    reason_code === "no-eligible-node"
+      ? (adviceWithoutData(service, status) ?? adviceForFlaws(name, service))
+      : undefined
+  if (forData !== undefined) return forData
+  if (state === "starting" || reason_code === "starting") return undefined
+  if (failures.length > 0)
+    return remedy`${logAdvice(failures.map(({ node }) => node))} Then run ${command(`quorumbeat service cleanup ${name}`)}.`
+  // The other nodes then report a duplicate, whose advice is to remove the node's own address.
+  const obstacle = unable.find(({ cause }) => cause === "own-address") ?? unable[0]
+  return obstacle === undefined ? endOfStandby(service) : unableAdvice(obstacle.cause)
+}
+
+function endOfStandby({ excluded }: Service): Advice | undefined {
+  const resting = excluded?.find(({ code }) => code === "standby")
+  return resting && command(`quorumbeat node online ${resting.node}`)
+}
+
+/** A site keeps a ticket for its other services, even without the data of this one (SPEC RS21). */
+function adviceWithoutData(
+  { name, ticket, replicas = [] }: Service,
+  { node, peers }: StatusAnswer["status"],
+): Advice | undefined {
+  const inSync = replicas
+    .filter(({ in_sync }) => in_sync)
+    .map((each) => ({ ...each, site: peers.find((peer) => peer.name === each.node)?.site ?? node.site }))
+  const present = inSync.filter(({ role }) => role !== "away")
+  if (present.some(({ site }) => site === node.site)) return undefined
+  const holder = [...present, ...inSync].find(({ site }) => site !== node.site)
+  if (holder === undefined) return undefined
+  const move = command(`quorumbeat ticket move ${ticket} ${holder.site}`)
+  return holder.role === "away"
+    ? remedy`Bring back ${holder.node}, which has all writes, then run ${move}. If it is destroyed: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
+    : remedy`${holder.node} has all writes. Move the ticket there, with all its services: ${move}`
+}
