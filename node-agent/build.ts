@@ -67,10 +67,10 @@ export async function build(options: BuildOptions): Promise<readonly string[]> {
   // The browser assets. The directory is deployed to Cloudflare as is, so it must contain nothing else.
   const dashboard = await bundle(patcher, join(outdir, "dashboard/assets"), {
     entryPoints: {
-      browser: "worker/dashboard/browser/main.ts",
-      "what-if": "worker/dashboard/browser/what-if.ts",
-      style: "worker/dashboard/style.css",
-      icon: "worker/dashboard/icon.svg",
+      browser: "worker/portable/dashboard/browser/main.ts",
+      "what-if": "node-agent/simulation/what-if-page.ts",
+      style: "worker/portable/dashboard/style.css",
+      icon: "worker/portable/dashboard/icon.svg",
     },
     loader: { ".svg": "copy" },
     platform: "browser",

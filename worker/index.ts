@@ -27,7 +27,6 @@ import { exposition, expositionType } from "../protocol/exposition.ts"
 import { err, ok, type Result } from "../protocol/result.ts"
 import { ownHostHeader, passHeader } from "../protocol/witness/place.ts"
 import { documentsPerPostMax, encodePostReplies, parsePost } from "../protocol/witness/summaries.ts"
-import { parseConfiguration } from "./arbiter/configuration.ts"
 import { ClusterWitness } from "./cluster/cluster.ts"
 import { type Authorization, hashOf } from "./cluster/credentials.ts"
 import type { Listed } from "./cluster/registry.ts"
@@ -62,6 +61,7 @@ import { moveCluster, placeForRegistration } from "./http/placement.ts"
 import { answerPost } from "./http/posts.ts"
 import { RateLimiter, requestLimit } from "./http/rate-limit.ts"
 import { readWitnessKeys, signKeys } from "./http/signing.ts"
+import { parseConfiguration } from "./portable/arbiter/configuration.ts"
 
 export { ClusterWitness }
 

@@ -4,10 +4,14 @@
  */
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { wallTime } from "../../protocol/units.ts"
-import type { Notification } from "../../worker/alerts/notification.ts"
-import { parseMatcher } from "../../worker/alerts/rules/matchers.ts"
-import { notificationsMax, type RecordedEvent, rehearse } from "../../worker/alerts/rules/rehearsal.ts"
-import type { Silence } from "../../worker/alerts/suppression.ts"
+import type { Notification } from "../../worker/portable/alerts/notification.ts"
+import { parseMatcher } from "../../worker/portable/alerts/rules/matchers.ts"
+import {
+  notificationsMax,
+  type RecordedEvent,
+  rehearse,
+} from "../../worker/portable/alerts/rules/rehearsal.ts"
+import type { Silence } from "../../worker/portable/alerts/suppression.ts"
 import { readAlertFile } from "./page.ts"
 
 /** Format of `GET /alerts/events`. */

@@ -1,13 +1,13 @@
 /** The receiver code that the host needs to page: requests, response handling and allowed addresses. */
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../protocol/result.ts"
-import { timeoutOf as timeoutOfLane } from "../../worker/alerts/delivery.ts"
-import { type Receiver, traitsOf } from "../../worker/alerts/receivers/receiver.ts"
-import { type AlertRules, formatRulesError, parseRules } from "../../worker/alerts/rules/rules.ts"
-import { webhookTarget } from "../../worker/alerts/target.ts"
+import { timeoutOf as timeoutOfLane } from "../../worker/portable/alerts/delivery.ts"
+import { type Receiver, traitsOf } from "../../worker/portable/alerts/receivers/receiver.ts"
+import { type AlertRules, formatRulesError, parseRules } from "../../worker/portable/alerts/rules/rules.ts"
+import { webhookTarget } from "../../worker/portable/alerts/target.ts"
 
-export type { HttpAnswer, HttpRequest, Notification } from "../../worker/alerts/notification.ts"
-export { classify, requestFor, skipReasonOf } from "../../worker/alerts/receivers/receiver.ts"
+export type { HttpAnswer, HttpRequest, Notification } from "../../worker/portable/alerts/notification.ts"
+export { classify, requestFor, skipReasonOf } from "../../worker/portable/alerts/receivers/receiver.ts"
 export type { AlertRules, Receiver }
 
 /** Alert rules as the witness accepts them, in a file on this node. */
@@ -18,7 +18,7 @@ export interface AlertFile {
   readonly warnings: readonly string[]
 }
 
-export { rulesBytesMax } from "../../worker/alerts/rules/rules.ts"
+export { rulesBytesMax } from "../../worker/portable/alerts/rules/rules.ts"
 
 /**
  * Only root on this node can write the file, so receivers on the local network are allowed. Link-local

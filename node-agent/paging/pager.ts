@@ -16,12 +16,12 @@
 
 import { receiverIn } from "../../protocol/released-texts.ts"
 import { earliest, type WallTime, wallTime } from "../../protocol/units.ts"
-import type { Group, RoutingContext } from "../../worker/alerts/groups.ts"
-import type { PlacedEvent } from "../../worker/alerts/incident.ts"
-import { newEvent } from "../../worker/alerts/new-event.ts"
-import type { Notification, Outcome } from "../../worker/alerts/notification.ts"
-import { replaceReceivers } from "../../worker/alerts/outbox/failures.ts"
-import { closeAt, isInUse, movedAway } from "../../worker/alerts/outbox/former.ts"
+import type { Group, RoutingContext } from "../../worker/portable/alerts/groups.ts"
+import type { PlacedEvent } from "../../worker/portable/alerts/incident.ts"
+import { newEvent } from "../../worker/portable/alerts/new-event.ts"
+import type { Notification, Outcome } from "../../worker/portable/alerts/notification.ts"
+import { replaceReceivers } from "../../worker/portable/alerts/outbox/failures.ts"
+import { closeAt, isInUse, movedAway } from "../../worker/portable/alerts/outbox/former.ts"
 import {
   type Attempt,
   type AttemptResult,
@@ -31,7 +31,7 @@ import {
   post,
   type SendContext,
   settle,
-} from "../../worker/alerts/outbox/outbox.ts"
+} from "../../worker/portable/alerts/outbox/outbox.ts"
 import {
   type Changed,
   conversationOf,
@@ -39,9 +39,15 @@ import {
   formerName,
   type Outbox,
   openConversations,
-} from "../../worker/alerts/outbox/state.ts"
-import { type Receiver, traitsOf } from "../../worker/alerts/receivers/receiver.ts"
-import { type AlertState, advance, nextAdvance, noAlerts, reroute } from "../../worker/alerts/router.ts"
+} from "../../worker/portable/alerts/outbox/state.ts"
+import { type Receiver, traitsOf } from "../../worker/portable/alerts/receivers/receiver.ts"
+import {
+  type AlertState,
+  advance,
+  nextAdvance,
+  noAlerts,
+  reroute,
+} from "../../worker/portable/alerts/router.ts"
 
 export interface Pager {
   readonly mode: "reachable" | "waiting" | "paging"

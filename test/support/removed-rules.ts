@@ -69,14 +69,14 @@ export const removedRules = {
   ],
   rebindForStranger: [
     patch(
-      "worker/arbiter/lease-rules.ts",
+      "worker/portable/arbiter/lease-rules.ts",
       "if (wasMember && claim.ring.sequence > holder.ring.sequence)",
       "if (claim.ring.sequence > holder.ring.sequence)",
     ),
   ],
   renewalWithoutWrite: [
     patch(
-      "worker/arbiter/arbiter.ts",
+      "worker/portable/arbiter/arbiter.ts",
       "  return { state: { ...state, leases: { ...state.leases, [name]: next } }, answer }",
       '  const written = verdict.kind === "renew" ? state.leases : { ...state.leases, [name]: next }\n  return { state: { ...state, leases: written }, answer }',
     ),
@@ -95,7 +95,7 @@ export const removedRules = {
       "",
     ),
     patch(
-      "worker/arbiter/lease-rules.ts",
+      "worker/portable/arbiter/lease-rules.ts",
       "waited !== undefined && sameTag(waited, entry) && waited.waited >= stretched(entry.ttl, rho)",
       "waited !== undefined",
     ),
@@ -119,7 +119,7 @@ export const removedRules = {
       "epoch(Math.max(1, state.epoch))",
     ),
     patch(
-      "worker/arbiter/lease-rules.ts",
+      "worker/portable/arbiter/lease-rules.ts",
       'return claim.epoch > entry.epoch ? { kind: "grant", rule, epoch: claim.epoch } : refuse("epoch-too-low")',
       'return claim.epoch > 0 ? { kind: "grant", rule, epoch: claim.epoch } : refuse("epoch-too-low")',
     ),

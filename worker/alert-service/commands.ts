@@ -1,8 +1,8 @@
 /** Commands for the alert service. The schemas validate HTTP requests (`http/api.ts`). */
 import * as v from "valibot"
-import { matchersSchema } from "../alerts/rules/rules.ts"
 import type { RequestReason } from "../common/errors.ts"
 import type { PageQuery } from "../common/page.ts"
+import { matchersSchema } from "../portable/alerts/rules/rules.ts"
 
 const userSchema = v.pipe(v.string(), v.trim(), v.minLength(1, "a name is required"), v.maxLength(64))
 const reasonSchema = v.pipe(v.string(), v.trim(), v.minLength(1, "a reason is required"), v.maxLength(256))

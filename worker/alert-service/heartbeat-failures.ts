@@ -4,8 +4,8 @@
  * pings.
  */
 import type { WallTime } from "../../protocol/units.ts"
-import type { PlacedEvent } from "../alerts/incident.ts"
-import { newEvent } from "../alerts/new-event.ts"
+import type { PlacedEvent } from "../portable/alerts/incident.ts"
+import { newEvent } from "../portable/alerts/new-event.ts"
 import type { AlertTables } from "./tables.ts"
 
 type Settings = Pick<AlertTables, "setting" | "storeSetting">

@@ -5,10 +5,10 @@
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
-import { userAgent } from "../alerts/receivers/kind.ts"
-import type { AlertSecrets } from "../alerts/rules/rules.ts"
-import type { TargetPolicy } from "../alerts/target.ts"
 import { readClock } from "../common/clock.ts"
+import { userAgent } from "../portable/alerts/receivers/kind.ts"
+import type { AlertSecrets } from "../portable/alerts/rules/rules.ts"
+import type { TargetPolicy } from "../portable/alerts/target.ts"
 import type { Counter } from "../storage/counters.ts"
 import { attempt } from "./notify.ts"
 

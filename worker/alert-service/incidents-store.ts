@@ -6,11 +6,11 @@
  */
 import { assert } from "../../protocol/assert.ts"
 import { type WallTime, wallTime } from "../../protocol/units.ts"
-import type { Evidence } from "../alerts/evidence.ts"
-import type { Group, RoutingContext } from "../alerts/groups.ts"
-import type { Incident, PlacedEvent } from "../alerts/incident.ts"
-import { acknowledged, resolvedBy } from "../alerts/incidents.ts"
-import type { Notification } from "../alerts/notification.ts"
+import type { Evidence } from "../portable/alerts/evidence.ts"
+import type { Group, RoutingContext } from "../portable/alerts/groups.ts"
+import type { Incident, PlacedEvent } from "../portable/alerts/incident.ts"
+import { acknowledged, resolvedBy } from "../portable/alerts/incidents.ts"
+import type { Notification } from "../portable/alerts/notification.ts"
 import {
   type Advanced,
   type AlertState,
@@ -21,9 +21,9 @@ import {
   recheckGroups,
   reroute,
   withIncident,
-} from "../alerts/router.ts"
-import { type AlertRules, noRules } from "../alerts/rules/rules.ts"
-import type { Silence } from "../alerts/suppression.ts"
+} from "../portable/alerts/router.ts"
+import { type AlertRules, noRules } from "../portable/alerts/rules/rules.ts"
+import type { Silence } from "../portable/alerts/suppression.ts"
 import type { AlertTables } from "./tables.ts"
 
 export interface StoreDependencies {

@@ -1,7 +1,7 @@
 /** Sends one HTTP request, to a receiver or a monitoring service. Failures are returned, not thrown. */
 
-import type { HttpAnswer, HttpRequest } from "../alerts/notification.ts"
-import { type TargetPolicy, webhookTarget } from "../alerts/target.ts"
+import type { HttpAnswer, HttpRequest } from "../portable/alerts/notification.ts"
+import { type TargetPolicy, webhookTarget } from "../portable/alerts/target.ts"
 
 /** Enough for services that echo the whole message. The response is needed for the message's id. */
 const answerBytesMax = 65_536

@@ -12,12 +12,13 @@
  * the platform's connections is reserved for receivers whose latest attempt succeeded.
  */
 import { earliest, type WallTime, wallTime } from "../../protocol/units.ts"
-import { timeoutOf } from "../alerts/delivery.ts"
-import type { Group } from "../alerts/groups.ts"
-import type { PlacedEvent } from "../alerts/incident.ts"
-import type { Notification, Outcome, RequestContext } from "../alerts/notification.ts"
-import { failureOf, replaceReceivers, tested } from "../alerts/outbox/failures.ts"
-import { closeAt, isInUse } from "../alerts/outbox/former.ts"
+import { readClock } from "../common/clock.ts"
+import { timeoutOf } from "../portable/alerts/delivery.ts"
+import type { Group } from "../portable/alerts/groups.ts"
+import type { PlacedEvent } from "../portable/alerts/incident.ts"
+import type { Notification, Outcome, RequestContext } from "../portable/alerts/notification.ts"
+import { failureOf, replaceReceivers, tested } from "../portable/alerts/outbox/failures.ts"
+import { closeAt, isInUse } from "../portable/alerts/outbox/former.ts"
 import {
   type Attempt,
   begin,
@@ -28,7 +29,7 @@ import {
   replay,
   type SendContext,
   settle,
-} from "../alerts/outbox/outbox.ts"
+} from "../portable/alerts/outbox/outbox.ts"
 import {
   type Changed,
   emptyOutbox,
@@ -36,12 +37,17 @@ import {
   type Outbox,
   openConversations,
   type QueuedNotification,
-} from "../alerts/outbox/state.ts"
-import { restoredLimit } from "../alerts/rate-limit.ts"
-import type { Traits } from "../alerts/receivers/kind.ts"
-import { classify, type Receiver, requestFor, skipReasonOf, traitsOf } from "../alerts/receivers/receiver.ts"
-import type { TargetPolicy } from "../alerts/target.ts"
-import { readClock } from "../common/clock.ts"
+} from "../portable/alerts/outbox/state.ts"
+import { restoredLimit } from "../portable/alerts/rate-limit.ts"
+import type { Traits } from "../portable/alerts/receivers/kind.ts"
+import {
+  classify,
+  type Receiver,
+  requestFor,
+  skipReasonOf,
+  traitsOf,
+} from "../portable/alerts/receivers/receiver.ts"
+import type { TargetPolicy } from "../portable/alerts/target.ts"
 import { attempt } from "./notify.ts"
 import type { AlertTables } from "./tables.ts"
 

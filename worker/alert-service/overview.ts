@@ -1,14 +1,14 @@
 /** The API's view of incidents, silences and deliveries. Pure. None of these objects contains a secret. */
 import type { WallTime } from "../../protocol/units.ts"
-import { isFlapping } from "../alerts/flapping.ts"
-import type { Group } from "../alerts/groups.ts"
-import { type Incident, isFiring } from "../alerts/incident.ts"
-import type { Notification } from "../alerts/notification.ts"
-import type { QueuedNotification } from "../alerts/outbox/state.ts"
-import { formatMatcher } from "../alerts/rules/matchers.ts"
-import { failingReceivers, targetsOf } from "../alerts/rules/routes.ts"
-import type { AlertRules } from "../alerts/rules/rules.ts"
-import { mutedByTime, type Silence, suppression } from "../alerts/suppression.ts"
+import { isFlapping } from "../portable/alerts/flapping.ts"
+import type { Group } from "../portable/alerts/groups.ts"
+import { type Incident, isFiring } from "../portable/alerts/incident.ts"
+import type { Notification } from "../portable/alerts/notification.ts"
+import type { QueuedNotification } from "../portable/alerts/outbox/state.ts"
+import { formatMatcher } from "../portable/alerts/rules/matchers.ts"
+import { failingReceivers, targetsOf } from "../portable/alerts/rules/routes.ts"
+import type { AlertRules } from "../portable/alerts/rules/rules.ts"
+import { mutedByTime, type Silence, suppression } from "../portable/alerts/suppression.ts"
 
 export function describeIncident(incident: Incident): object {
   const { id, kind, severity, subject, title, detail, labels, phase, acknowledged, count } = incident

@@ -4,22 +4,22 @@
  * stored in the meantime.
  */
 import type { WallTime } from "../../protocol/units.ts"
-import type { Group } from "../alerts/groups.ts"
-import type { PlacedEvent } from "../alerts/incident.ts"
-import { movedAway } from "../alerts/outbox/former.ts"
-import { formerName } from "../alerts/outbox/state.ts"
-import { addReceiver, behindNewRoute } from "../alerts/rules/addition.ts"
-import { adviceOnReceiver, type KnownNames } from "../alerts/rules/advice.ts"
-import { removeReceiver } from "../alerts/rules/removal.ts"
+import { readClock } from "../common/clock.ts"
+import type { Group } from "../portable/alerts/groups.ts"
+import type { PlacedEvent } from "../portable/alerts/incident.ts"
+import { movedAway } from "../portable/alerts/outbox/former.ts"
+import { formerName } from "../portable/alerts/outbox/state.ts"
+import { addReceiver, behindNewRoute } from "../portable/alerts/rules/addition.ts"
+import { adviceOnReceiver, type KnownNames } from "../portable/alerts/rules/advice.ts"
+import { removeReceiver } from "../portable/alerts/rules/removal.ts"
 import {
   type AlertRules,
   type AlertSecrets,
   formatRulesError,
   noSecrets,
   parseRules,
-} from "../alerts/rules/rules.ts"
-import type { TargetPolicy } from "../alerts/target.ts"
-import { readClock } from "../common/clock.ts"
+} from "../portable/alerts/rules/rules.ts"
+import type { TargetPolicy } from "../portable/alerts/target.ts"
 import { type AlertAnswer, refused } from "./commands.ts"
 import { notePing } from "./heartbeat-failures.ts"
 import type { IncidentsStore } from "./incidents-store.ts"

@@ -2,7 +2,7 @@
  * The receivers and the heartbeat's target. They contain credentials, so they are stored encrypted
  * (`alerts/sealing.ts`). They are decrypted on first use and then stay in memory.
  */
-import { type AlertSecrets, noSecrets } from "../alerts/rules/rules.ts"
+import { type AlertSecrets, noSecrets } from "../portable/alerts/rules/rules.ts"
 import {
   isSealedByNewest,
   isSealedByWitnessKey,
@@ -10,7 +10,7 @@ import {
   openText,
   readKeyRing,
   sealText,
-} from "../alerts/sealing.ts"
+} from "../portable/alerts/sealing.ts"
 
 export interface SecretsDependencies {
   readonly tables: {

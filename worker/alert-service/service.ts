@@ -5,13 +5,6 @@
  */
 import { never } from "../../protocol/assert.ts"
 import { earliest, type WallTime, wallTime } from "../../protocol/units.ts"
-import { type Incident, incidentId, isFiring, type PlacedEvent } from "../alerts/incident.ts"
-import type { Notification, NotifiedIncident } from "../alerts/notification.ts"
-import type { QueuedNotification } from "../alerts/outbox/state.ts"
-import { describeReceiver } from "../alerts/receivers/receiver.ts"
-import { adviceOnMatchers, type KnownNames } from "../alerts/rules/advice.ts"
-import { formatMatcher } from "../alerts/rules/matchers.ts"
-import type { TargetPolicy } from "../alerts/target.ts"
 import { readClock } from "../common/clock.ts"
 import type { Environment } from "../common/environment.ts"
 import {
@@ -22,6 +15,13 @@ import {
   readTimeCursor,
   type TimeCursor,
 } from "../common/page.ts"
+import { type Incident, incidentId, isFiring, type PlacedEvent } from "../portable/alerts/incident.ts"
+import type { Notification, NotifiedIncident } from "../portable/alerts/notification.ts"
+import type { QueuedNotification } from "../portable/alerts/outbox/state.ts"
+import { describeReceiver } from "../portable/alerts/receivers/receiver.ts"
+import { adviceOnMatchers, type KnownNames } from "../portable/alerts/rules/advice.ts"
+import { formatMatcher } from "../portable/alerts/rules/matchers.ts"
+import type { TargetPolicy } from "../portable/alerts/target.ts"
 import { Counter } from "../storage/counters.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"

@@ -6,12 +6,12 @@
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
-import { flapWindowMs } from "../alerts/flapping.ts"
-import type { Group } from "../alerts/groups.ts"
-import { type Incident, symptomOf } from "../alerts/incident.ts"
-import type { DeliveryState, QueuedNotification } from "../alerts/outbox/state.ts"
-import type { Silence } from "../alerts/suppression.ts"
 import type { TimeCursor } from "../common/page.ts"
+import { flapWindowMs } from "../portable/alerts/flapping.ts"
+import type { Group } from "../portable/alerts/groups.ts"
+import { type Incident, symptomOf } from "../portable/alerts/incident.ts"
+import type { DeliveryState, QueuedNotification } from "../portable/alerts/outbox/state.ts"
+import type { Silence } from "../portable/alerts/suppression.ts"
 import { Counter } from "../storage/counters.ts"
 import type { CountedSql, Row } from "../storage/sql.ts"
 

@@ -2,11 +2,11 @@
 import { never } from "../../protocol/assert.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import { type AlertAnswer, refused } from "../alert-service/commands.ts"
-import type { PlacedEvent } from "../alerts/incident.ts"
-import type { WitnessConfiguration } from "../arbiter/configuration.ts"
 import type { AdminCommand } from "../common/admin-commands.ts"
 import { readClock } from "../common/clock.ts"
 import { pageById } from "../common/page.ts"
+import type { PlacedEvent } from "../portable/alerts/incident.ts"
+import type { WitnessConfiguration } from "../portable/arbiter/configuration.ts"
 import type { Changes } from "./changes.ts"
 import { type Credentials, credentialsMax, describeCredential, expiryOf } from "./credentials.ts"
 

@@ -6,10 +6,10 @@
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
-import type { PlacedEvent } from "../alerts/incident.ts"
-import { newEvent } from "../alerts/new-event.ts"
 import { readClock } from "../common/clock.ts"
 import { exceededLimit } from "../common/quota-error.ts"
+import type { PlacedEvent } from "../portable/alerts/incident.ts"
+import { newEvent } from "../portable/alerts/new-event.ts"
 import { forOtherWork, isDeadMan } from "./watch/dead-man.ts"
 
 export interface AlarmDependencies {

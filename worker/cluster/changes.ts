@@ -3,10 +3,10 @@
 import type { WallTime } from "../../protocol/units.ts"
 import type { Summary } from "../../protocol/witness/summaries.ts"
 import type { AlertCommand } from "../alert-service/commands.ts"
-import { formatMatcher } from "../alerts/rules/matchers.ts"
-import type { WitnessConfiguration } from "../arbiter/configuration.ts"
 import type { AdminCommand } from "../common/admin-commands.ts"
 import { formatTimeCursor, nextOf, type PageQuery, readTimeCursor } from "../common/page.ts"
+import { formatMatcher } from "../portable/alerts/rules/matchers.ts"
+import type { WitnessConfiguration } from "../portable/arbiter/configuration.ts"
 import type { CountedSql } from "../storage/sql.ts"
 
 export interface Change {

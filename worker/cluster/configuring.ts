@@ -1,7 +1,7 @@
 /** Whether a registration replaces the stored configuration, and with what. Pure. */
 import type { Summary } from "../../protocol/witness/summaries.ts"
-import type { WitnessConfiguration } from "../arbiter/configuration.ts"
 import type { RequestReason } from "../common/errors.ts"
+import type { WitnessConfiguration } from "../portable/arbiter/configuration.ts"
 
 /**
  * The configuration to store. If an operator registers the same version again, the document of the live

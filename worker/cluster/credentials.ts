@@ -7,9 +7,9 @@
 
 import { toHex } from "../../protocol/bytes.ts"
 import { type WallTime, wallTime } from "../../protocol/units.ts"
-import type { PlacedEvent } from "../alerts/incident.ts"
 import type { RequestReason } from "../common/errors.ts"
 import type { Scope } from "../common/scopes.ts"
+import type { PlacedEvent } from "../portable/alerts/incident.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import type { Invitation } from "./invitations.ts"
 import { type Credential, expiryReports, nextExpiryReport, revocationEvents } from "./watch/credentials.ts"

@@ -4,8 +4,8 @@
  */
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { parseSummary, type Summary } from "../../protocol/witness/summaries.ts"
-import type { WitnessConfiguration } from "../arbiter/configuration.ts"
 import type { DocumentReason } from "../common/errors.ts"
+import type { WitnessConfiguration } from "../portable/arbiter/configuration.ts"
 
 /** A payload with the node and the key that signed it. */
 export interface VerifiedDocument {

@@ -7,7 +7,7 @@
 import { freePlan, signsOfLife } from "../../protocol/proof-sheet/workers-plan.ts"
 import type { Millis, WallTime } from "../../protocol/units.ts"
 import { millis } from "../../protocol/units.ts"
-import { shortestTtl, type WitnessConfiguration } from "../arbiter/configuration.ts"
+import { shortestTtl, type WitnessConfiguration } from "../portable/arbiter/configuration.ts"
 
 /** The counts of one day. `day` is the number of UTC days since the Unix epoch. */
 export interface Meter {

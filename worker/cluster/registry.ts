@@ -5,7 +5,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { AlertTables } from "../alert-service/tables.ts"
 import { type KnownPlace, movedFrom, type Place } from "../common/place.ts"
-import type { ClusterDigest, ClusterRow } from "../dashboard/pages/clusters.ts"
+import type { ClusterDigest, ClusterRow } from "../portable/dashboard/pages/clusters.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import type { Access } from "./access.ts"

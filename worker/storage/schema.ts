@@ -8,10 +8,10 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
-import type { PlacedEvent } from "../alerts/incident.ts"
-import type { RecordedEvent } from "../alerts/rules/rehearsal.ts"
 import type { TimeCursor } from "../common/page.ts"
 import type { KnownPlace } from "../common/place.ts"
+import type { PlacedEvent } from "../portable/alerts/incident.ts"
+import type { RecordedEvent } from "../portable/alerts/rules/rehearsal.ts"
 import type { CountedSql, Row } from "./sql.ts"
 
 /** Applied in order, each once, in one transaction. Released ones never change; new ones are appended. */

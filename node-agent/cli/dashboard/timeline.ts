@@ -1,6 +1,10 @@
 /** The timeline of a node's dashboard, from the histories of all nodes that answer. */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { type TimelineData, timelineData, type Wanted } from "../../../worker/dashboard/timeline/data.ts"
+import {
+  type TimelineData,
+  timelineData,
+  type Wanted,
+} from "../../../worker/portable/dashboard/timeline/data.ts"
 import type { Gathered } from "../history/gather.ts"
 import { mergeHistories } from "../history/merge.ts"
 import { layoutOf, pastOfNodes } from "../history/past.ts"

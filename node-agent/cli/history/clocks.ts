@@ -4,7 +4,7 @@
  * that time. An entry is corrected by the nearest measurement.
  */
 import { wallTime } from "../../../protocol/units.ts"
-import { spanText } from "../../../worker/dashboard/timeline/words.ts"
+import { spanText } from "../../../worker/portable/dashboard/timeline/words.ts"
 import type { HistoryEntry } from "../../control/history/history.ts"
 import type { Source } from "./gather.ts"
 

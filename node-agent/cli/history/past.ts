@@ -12,7 +12,7 @@ import {
   type State,
   siteOfNode,
   spansOf,
-} from "../../../worker/dashboard/timeline/model.ts"
+} from "../../../worker/portable/dashboard/timeline/model.ts"
 import { observation } from "../../control/history/observations.ts"
 import type { Source } from "./gather.ts"
 import type { Change } from "./sentences.ts"

@@ -1,5 +1,10 @@
 /** The state of one subject at one moment, from the views of the running nodes, which can disagree. */
-import { type Layout, type State, siteOfNode, unknown } from "../../../worker/dashboard/timeline/model.ts"
+import {
+  type Layout,
+  type State,
+  siteOfNode,
+  unknown,
+} from "../../../worker/portable/dashboard/timeline/model.ts"
 import type { Change } from "./sentences.ts"
 
 export type ObservedChange = Change & { readonly at: number; readonly by: string }

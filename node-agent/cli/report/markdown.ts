@@ -1,8 +1,8 @@
 /** Writes the report of an incident as Markdown. Text from users and nodes is escaped. */
 
 import { oneLine } from "../../../protocol/printable.ts"
-import type { IncidentRow } from "../../../worker/dashboard/pages/incidents.ts"
-import { absenceText, causeText } from "../../../worker/dashboard/timeline/words.ts"
+import type { IncidentRow } from "../../../worker/portable/dashboard/pages/incidents.ts"
+import { absenceText, causeText } from "../../../worker/portable/dashboard/timeline/words.ts"
 import { secondText } from "../../status/verdict/words.ts"
 import type { Related } from "./related.ts"
 

@@ -2,8 +2,13 @@
 import { endsOf } from "../../../protocol/events/catalogue.ts"
 import { interruptions } from "../../../protocol/events/interruptions.ts"
 import { namesIn } from "../../../protocol/released-texts.ts"
-import { type Episode, episodesIn } from "../../../worker/dashboard/timeline/episodes.ts"
-import { type Layout, membersOf, type Past, siteOfNode } from "../../../worker/dashboard/timeline/model.ts"
+import { type Episode, episodesIn } from "../../../worker/portable/dashboard/timeline/episodes.ts"
+import {
+  type Layout,
+  membersOf,
+  type Past,
+  siteOfNode,
+} from "../../../worker/portable/dashboard/timeline/model.ts"
 import type { HistoryLine } from "../history/merge.ts"
 import type { ReportedIncident } from "./markdown.ts"
 

@@ -2,9 +2,9 @@
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import { witnessedIn } from "../../../worker/dashboard/timeline/described.ts"
-import { pastOfEvents } from "../../../worker/dashboard/timeline/from-events.ts"
-import type { Layout, Past } from "../../../worker/dashboard/timeline/model.ts"
+import { witnessedIn } from "../../../worker/portable/dashboard/timeline/described.ts"
+import { pastOfEvents } from "../../../worker/portable/dashboard/timeline/from-events.ts"
+import type { Layout, Past } from "../../../worker/portable/dashboard/timeline/model.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { exitStatus, succeeded } from "../../host/output.ts"
 import { answers } from "../../host/witness/answers.ts"

@@ -1,6 +1,6 @@
 /** The demo's control bar: what the visitor can break, whose view is shown, and what the client sees. */
-import { type Child, type Element, h } from "../../../worker/dashboard/element.ts"
-import { type IconName, icon } from "../../../worker/dashboard/icons.ts"
+import { type Child, type Element, h } from "../../../worker/portable/dashboard/element.ts"
+import { type IconName, icon } from "../../../worker/portable/dashboard/icons.ts"
 import { answerGapMax, type Span, shownPeriod } from "./answers.ts"
 import {
   clusterName,

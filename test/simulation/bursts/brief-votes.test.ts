@@ -89,7 +89,7 @@ test.each([
 })
 
 test("[W30] [W31] [M14] a witness with the rules of 0.3.0 grants full votes, and takes them back", async () => {
-  const ignoresBrief = patch("worker/arbiter/arbiter.ts", "claim.brief ?? claim.ttl", "claim.ttl")
+  const ignoresBrief = patch("worker/portable/arbiter/arbiter.ts", "claim.brief ?? claim.ttl", "claim.ttl")
   const older = (await importPatched("test/simulation/bursts/watched.ts", [
     ignoresBrief,
     ...withoutGuard.higherEpoch,

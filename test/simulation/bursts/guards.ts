@@ -3,8 +3,8 @@ import { patch } from "../../support/removed-rules.ts"
 import type { Mutation } from "../mutations.ts"
 import type { ScheduleName } from "../schedules.ts"
 
-const arbiter = "worker/arbiter/arbiter.ts"
-const rules = "worker/arbiter/lease-rules.ts"
+const arbiter = "worker/portable/arbiter/arbiter.ts"
+const rules = "worker/portable/arbiter/lease-rules.ts"
 const brief = "node-agent/core/ticket/witness-vote/brief.ts"
 const givingBack = "node-agent/core/ticket/witness-vote/giving-back.ts"
 

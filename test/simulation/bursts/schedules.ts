@@ -2,7 +2,7 @@
 import { timingsOfNewClusters } from "../../../protocol/configuration/profiles.ts"
 import { epoch, millis, nodeId, siteId } from "../../../protocol/units.ts"
 import { restTtl } from "../../../protocol/witness/lease.ts"
-import { type ClaimOf, judgeClaim } from "../../../worker/arbiter/lease-rules.ts"
+import { type ClaimOf, judgeClaim } from "../../../worker/portable/arbiter/lease-rules.ts"
 import { accepted, type Plain, parse, sitesOf, witness } from "../../support/config-builder.ts"
 import { change } from "../../support/configurations.ts"
 import type { Schedule } from "../schedules.ts"

@@ -64,7 +64,7 @@ test("[LC4] a node that has stored a proposal accepts only memberships with quor
 })
 
 const olderRefused: Patch = {
-  file: "worker/arbiter/admission.ts",
+  file: "worker/portable/arbiter/admission.ts",
   find: 'if (submission.configuration < state.rules.version) return "configuration-older"',
   replace: "",
 }

@@ -19,7 +19,7 @@ const decision = "node-agent/qnetd/vote/decision.ts"
 const posts = "node-agent/qnetd/vote/posts.ts"
 const partition = "node-agent/qnetd/vote/partition.ts"
 const timing = "node-agent/qnetd/vote/timing.ts"
-const leases = "worker/arbiter/lease-rules.ts"
+const leases = "worker/portable/arbiter/lease-rules.ts"
 
 export const corosyncMutations: readonly CorosyncMutation[] = [
   {
@@ -89,7 +89,9 @@ export const corosyncMutations: readonly CorosyncMutation[] = [
   },
   {
     rule: "[QD20] a node id belongs to one machine",
-    patches: [patch("worker/arbiter/machines.ts", "return own.machine === summary.machine", "return true")],
+    patches: [
+      patch("worker/portable/arbiter/machines.ts", "return own.machine === summary.machine", "return true"),
+    ],
     cluster: { ...pair, reusesIds: true },
     from: 1,
   },

@@ -6,8 +6,12 @@ import { type SiteReport, siteReport, siteReportSchema } from "../../../node-age
 import { reportAgeMax, withOtherSites } from "../../../node-agent/status/verdict/overview/all-sites.ts"
 import { overviewOf } from "../../../node-agent/status/verdict/overview/overview.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
-import { nodeActions, serviceActions, ticketMoves } from "../../../worker/dashboard/diagram/actions.ts"
-import type { Overview } from "../../../worker/dashboard/overview.ts"
+import {
+  nodeActions,
+  serviceActions,
+  ticketMoves,
+} from "../../../worker/portable/dashboard/diagram/actions.ts"
+import type { Overview } from "../../../worker/portable/dashboard/overview.ts"
 import { reported } from "./reporting.ts"
 
 type Cluster = ReturnType<typeof reported>

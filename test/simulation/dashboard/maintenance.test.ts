@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import { formatSummary } from "../../../node-agent/cli/status/summary.ts"
 import { overviewOf } from "../../../node-agent/status/verdict/overview/overview.ts"
 import { serviceName } from "../../../protocol/units.ts"
-import { serviceActions, siteMaintenance } from "../../../worker/dashboard/diagram/actions.ts"
+import { serviceActions, siteMaintenance } from "../../../worker/portable/dashboard/diagram/actions.ts"
 import { played } from "./scenes.ts"
 
 function after(...kinds: readonly ("service-stop" | "service-start")[]) {

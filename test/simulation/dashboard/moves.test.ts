@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { overviewOf } from "../../../node-agent/status/verdict/overview/overview.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
-import { nodeActions } from "../../../worker/dashboard/diagram/actions.ts"
+import { nodeActions } from "../../../worker/portable/dashboard/diagram/actions.ts"
 import { played, type SceneName, seen } from "./scenes.ts"
 
 function shown(name: SceneName) {

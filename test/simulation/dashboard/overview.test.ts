@@ -7,12 +7,12 @@ import { overviewToReport } from "../../../node-agent/status/verdict/overview/re
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { remedyIn } from "../../../protocol/released-texts.ts"
 import { command, remedy } from "../../../protocol/remedy.ts"
-import type { DiagramOptions } from "../../../worker/dashboard/diagram/scene.ts"
-import { withCommands } from "../../../worker/dashboard/diagram/verdict.ts"
-import type { Child, Element } from "../../../worker/dashboard/element.ts"
-import { stalePage } from "../../../worker/dashboard/out-of-date.ts"
-import { draw } from "../../../worker/dashboard/pages/index.ts"
-import { overview } from "../../../worker/dashboard/pages/overview.ts"
+import type { DiagramOptions } from "../../../worker/portable/dashboard/diagram/scene.ts"
+import { withCommands } from "../../../worker/portable/dashboard/diagram/verdict.ts"
+import type { Child, Element } from "../../../worker/portable/dashboard/element.ts"
+import { stalePage } from "../../../worker/portable/dashboard/out-of-date.ts"
+import { draw } from "../../../worker/portable/dashboard/pages/index.ts"
+import { overview } from "../../../worker/portable/dashboard/pages/overview.ts"
 import { type SceneName, sceneNames, seen } from "./scenes.ts"
 
 function shown(

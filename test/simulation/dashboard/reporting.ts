@@ -10,13 +10,16 @@ import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { registrationOf } from "../../../protocol/configuration/registration.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import { encodeSummary, parseSummary, type Summary } from "../../../protocol/witness/summaries.ts"
-import { parseConfiguration, type WitnessConfiguration } from "../../../worker/arbiter/configuration.ts"
 import type { Described } from "../../../worker/cluster/dashboard/described.ts"
 import { overviewOf as atWitness } from "../../../worker/cluster/dashboard/overview.ts"
 import { describeForPages } from "../../../worker/cluster/overview.ts"
 import { newRecord } from "../../../worker/cluster/record.ts"
 import { checkSilence, emptyWatch, fingerprintOf, noteSummary } from "../../../worker/cluster/watch/sites.ts"
-import type { Overview } from "../../../worker/dashboard/overview.ts"
+import {
+  parseConfiguration,
+  type WitnessConfiguration,
+} from "../../../worker/portable/arbiter/configuration.ts"
+import type { Overview } from "../../../worker/portable/dashboard/overview.ts"
 import { answerAt } from "../world/status.ts"
 import type { World } from "../world/world.ts"
 import { played, type SceneName } from "./scenes.ts"

@@ -3,7 +3,7 @@ import type { Host } from "../../../node-agent/simulation/machine.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { viewStanding } from "../../../protocol/configuration/votes.ts"
 import { siteId } from "../../../protocol/units.ts"
-import type { ArbiterState } from "../../../worker/arbiter/state.ts"
+import type { ArbiterState } from "../../../worker/portable/arbiter/state.ts"
 import type { World } from "../world/world.ts"
 
 export class LostState {

@@ -5,7 +5,7 @@
 import { expect, test } from "vitest"
 import { ticketName } from "../../../protocol/units.ts"
 import { ticketLease } from "../../../protocol/witness/lease.ts"
-import { entryOf } from "../../../worker/arbiter/state.ts"
+import { entryOf } from "../../../worker/portable/arbiter/state.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import { World } from "../world/world.ts"
 

@@ -11,7 +11,7 @@ import {
 } from "../../../protocol/proof-sheet/wan.ts"
 import { ticketName } from "../../../protocol/units.ts"
 import { restTtl, ticketLease } from "../../../protocol/witness/lease.ts"
-import { entryOf } from "../../../worker/arbiter/state.ts"
+import { entryOf } from "../../../worker/portable/arbiter/state.ts"
 import { accepted, type Plain, parse, service, sitesOf, witness } from "../../support/config-builder.ts"
 import { selfLease } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"

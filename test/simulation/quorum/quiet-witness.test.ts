@@ -4,7 +4,7 @@ import { holdsTicket } from "../../../node-agent/core/ticket/votes.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { nodeId, ticketName } from "../../../protocol/units.ts"
 import { ticketLease } from "../../../protocol/witness/lease.ts"
-import { entryOf } from "../../../worker/arbiter/state.ts"
+import { entryOf } from "../../../worker/portable/arbiter/state.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import { World } from "../world/world.ts"
 

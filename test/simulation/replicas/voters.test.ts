@@ -28,7 +28,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
     "witness-set-back",
     [
       patch(
-        "worker/arbiter/admission.ts",
+        "worker/portable/arbiter/admission.ts",
         "current = withoutInSyncSets(current)",
         "current = { ...current }",
       ),
@@ -95,7 +95,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
   [
     "[RS29] a claim of an older agent empties the memo",
     "older-site",
-    [patch("worker/arbiter/arbiter.ts", "claim.words !== true", "claim.words === null")],
+    [patch("worker/portable/arbiter/arbiter.ts", "claim.words !== true", "claim.words === null")],
   ],
   [
     "[RS29] a set names no voters while one of them is older",

@@ -5,7 +5,7 @@
 import { expect, test } from "vitest"
 import { wallTime } from "../../../protocol/units.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
-import { ofNode, placed } from "../../../worker/alerts/places.ts"
+import { ofNode, placed } from "../../../worker/portable/alerts/places.ts"
 import { calmVotes } from "../../support/calm.ts"
 import { configOf } from "../../support/layouts.ts"
 import { Router } from "../../unit/worker/alerts/alert-builder.ts"

@@ -19,15 +19,31 @@ import { millis } from "../../../protocol/units.ts"
 import { sealedLists } from "../../../protocol/witness/envelope.ts"
 import type { LeaseName, LeaseTag, RefusalReason } from "../../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../../protocol/witness/summaries.ts"
-import { documentAge, isNoted, isRolledBack, submissionOf } from "../../../worker/arbiter/admission.ts"
-import { arbitrate } from "../../../worker/arbiter/arbiter.ts"
-import { arbiterRules, type WitnessConfiguration } from "../../../worker/arbiter/configuration.ts"
-import { type CopyWatch, copiedNodes, noCopies, quietTime, screen } from "../../../worker/arbiter/copies.ts"
-import { timedForce } from "../../../worker/arbiter/force-age.ts"
-import { configurationInReply, registered } from "../../../worker/arbiter/registration.ts"
-import { advanceRestore, heldKeepalive, newRestore, type Restore } from "../../../worker/arbiter/restore.ts"
-import { withList } from "../../../worker/arbiter/sealed-lists.ts"
-import { type ArbiterState, leaseSummaries } from "../../../worker/arbiter/state.ts"
+import {
+  documentAge,
+  isNoted,
+  isRolledBack,
+  submissionOf,
+} from "../../../worker/portable/arbiter/admission.ts"
+import { arbitrate } from "../../../worker/portable/arbiter/arbiter.ts"
+import { arbiterRules, type WitnessConfiguration } from "../../../worker/portable/arbiter/configuration.ts"
+import {
+  type CopyWatch,
+  copiedNodes,
+  noCopies,
+  quietTime,
+  screen,
+} from "../../../worker/portable/arbiter/copies.ts"
+import { timedForce } from "../../../worker/portable/arbiter/force-age.ts"
+import { configurationInReply, registered } from "../../../worker/portable/arbiter/registration.ts"
+import {
+  advanceRestore,
+  heldKeepalive,
+  newRestore,
+  type Restore,
+} from "../../../worker/portable/arbiter/restore.ts"
+import { withList } from "../../../worker/portable/arbiter/sealed-lists.ts"
+import { type ArbiterState, leaseSummaries } from "../../../worker/portable/arbiter/state.ts"
 
 export class WorldWitness extends SimulatedWitness {
   shedding: Reply["shedding"]

@@ -1,7 +1,7 @@
 /** SQL that gives a cluster at the witness the largest history that it keeps: one past node failure after another. */
 import { wallTime } from "../../../protocol/units.ts"
-import type { Incident } from "../../../worker/alerts/incident.ts"
-import type { Notification } from "../../../worker/alerts/notification.ts"
+import type { Incident } from "../../../worker/portable/alerts/incident.ts"
+import type { Notification } from "../../../worker/portable/alerts/notification.ts"
 
 /** As in docs/reference/limits.md. */
 export const fullHistory = {

@@ -8,7 +8,7 @@ import { checkedLookup, DirectPages } from "../../../node-agent/control/direct-p
 import { wallNow } from "../../../node-agent/host/kernel/clock.ts"
 import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import { nodeId, siteId } from "../../../protocol/units.ts"
-import { incidentId } from "../../../worker/alerts/incident.ts"
+import { incidentId } from "../../../worker/portable/alerts/incident.ts"
 import { clusterConfig, eventually, temporaryDirectory } from "./fixtures.ts"
 
 const secret = `whsec_${Buffer.alloc(32, 7).toString("base64")}`

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest"
-import { toHtml } from "../../../worker/dashboard/html.ts"
-import type { LinkRow, Overview } from "../../../worker/dashboard/overview.ts"
-import { heartbeats } from "../../../worker/dashboard/pages/heartbeats.ts"
+import { toHtml } from "../../../worker/portable/dashboard/html.ts"
+import type { LinkRow, Overview } from "../../../worker/portable/dashboard/overview.ts"
+import { heartbeats } from "../../../worker/portable/dashboard/pages/heartbeats.ts"
 
 /** The text of the page of n1, in a site of 30 nodes. `changed` applies to what n1 receives from a node. */
 function textOf(changed: Readonly<Record<string, Partial<LinkRow>>>, kind = "healthy"): string {

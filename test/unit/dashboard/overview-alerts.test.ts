@@ -1,8 +1,8 @@
 /** The overview's panel of open incidents and active silences. */
 import { expect, it } from "vitest"
-import { toHtml } from "../../../worker/dashboard/html.ts"
-import type { Overview } from "../../../worker/dashboard/overview.ts"
-import { overview } from "../../../worker/dashboard/pages/overview.ts"
+import { toHtml } from "../../../worker/portable/dashboard/html.ts"
+import type { Overview } from "../../../worker/portable/dashboard/overview.ts"
+import { overview } from "../../../worker/portable/dashboard/pages/overview.ts"
 
 const quiet: Overview = {
   ...{ cluster: "shop", from: "the witness", maintenance: false, witness: undefined },

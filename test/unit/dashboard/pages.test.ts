@@ -1,8 +1,8 @@
 /** The pages as the server renders them: names of users and nodes are always escaped. */
 import { describe, expect, it } from "vitest"
-import { viewDocument } from "../../../worker/dashboard/document.ts"
-import { h } from "../../../worker/dashboard/element.ts"
-import { toHtml } from "../../../worker/dashboard/html.ts"
+import { viewDocument } from "../../../worker/portable/dashboard/document.ts"
+import { h } from "../../../worker/portable/dashboard/element.ts"
+import { toHtml } from "../../../worker/portable/dashboard/html.ts"
 
 const hostile = `</script><img src=x onerror='alert(1)' alt="&">`
 

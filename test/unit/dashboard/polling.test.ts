@@ -1,5 +1,5 @@
 import { expect, test } from "vitest"
-import { Polling } from "../../../worker/dashboard/polling.ts"
+import { Polling } from "../../../worker/portable/dashboard/polling.ts"
 
 const every = 15_000
 const minute = 60_000

@@ -1,9 +1,9 @@
 /** The dashboard's words for durations and for the answers of an agent. */
 import { expect, it } from "vitest"
 import { outcomeOf } from "../../../node-agent/cli/dashboard/operations.ts"
-import { toHtml } from "../../../worker/dashboard/html.ts"
-import { changes } from "../../../worker/dashboard/pages/changes.ts"
-import { durationText } from "../../../worker/dashboard/words.ts"
+import { toHtml } from "../../../worker/portable/dashboard/html.ts"
+import { changes } from "../../../worker/portable/dashboard/pages/changes.ts"
+import { durationText } from "../../../worker/portable/dashboard/words.ts"
 
 it("writes a duration in at most two units", () => {
   const written = [0, 250, 59_600, 90_000, 5_400_000, 14_400_000, 90_061_000].map(durationText)

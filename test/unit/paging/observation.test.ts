@@ -3,9 +3,9 @@ import { observationOf } from "../../../node-agent/paging/observation.ts"
 import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import { nodeId, wallTime } from "../../../protocol/units.ts"
 import type { ReportedEvent, Summary } from "../../../protocol/witness/summaries.ts"
-import { incidentId, type PlacedEvent } from "../../../worker/alerts/incident.ts"
-import { parseConfiguration } from "../../../worker/arbiter/configuration.ts"
 import { newRecord, receive } from "../../../worker/cluster/record.ts"
+import { incidentId, type PlacedEvent } from "../../../worker/portable/alerts/incident.ts"
+import { parseConfiguration } from "../../../worker/portable/arbiter/configuration.ts"
 import { clusterConfig, summaryOf } from "../control/fixtures.ts"
 
 const now = wallTime(Date.UTC(2040, 0, 1))

@@ -17,10 +17,10 @@ import {
   withReceivers,
 } from "../../../node-agent/paging/pager.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
-import { incidentId, type PlacedEvent } from "../../../worker/alerts/incident.ts"
-import type { Outcome } from "../../../worker/alerts/notification.ts"
-import { undeliveredMs } from "../../../worker/alerts/outbox/failures.ts"
-import type { QueuedNotification } from "../../../worker/alerts/outbox/state.ts"
+import { incidentId, type PlacedEvent } from "../../../worker/portable/alerts/incident.ts"
+import type { Outcome } from "../../../worker/portable/alerts/notification.ts"
+import { undeliveredMs } from "../../../worker/portable/alerts/outbox/failures.ts"
+import type { QueuedNotification } from "../../../worker/portable/alerts/outbox/state.ts"
 
 const start = wallTime(Date.UTC(2040, 0, 1))
 const groupWaitMs = 10_000

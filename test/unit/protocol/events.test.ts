@@ -3,7 +3,7 @@ import { expect, it } from "vitest"
 import { type CatalogueEntry, catalogue, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { eventSentence } from "../../../protocol/events/display.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import { newEvent } from "../../../worker/alerts/new-event.ts"
+import { newEvent } from "../../../worker/portable/alerts/new-event.ts"
 import { expectGenerated, tableOf } from "../../support/pages/generated.ts"
 
 // docs.test.ts checks the commands and links of the page, and with them those of each advice.

@@ -9,7 +9,12 @@ import { fileBytesMax } from "../../../node-agent/host/files/toml-file.ts"
 import { connectionsMax } from "../../../node-agent/host/http/http-server.ts"
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import { relayedCharactersMax } from "../../../protocol/witness/envelope.ts"
-import { listMax, receiversMax, rulesBytesMax, rulesPartsMax } from "../../../worker/alerts/rules/rules.ts"
+import {
+  listMax,
+  receiversMax,
+  rulesBytesMax,
+  rulesPartsMax,
+} from "../../../worker/portable/alerts/rules/rules.ts"
 import { code, expectGenerated, type Row, tableOf } from "../../support/pages/generated.ts"
 import { readPage } from "../../support/pages/pages.ts"
 

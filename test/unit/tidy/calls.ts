@@ -19,7 +19,7 @@ import {
 const pure = [
   ...["protocol/", "node-agent/core/", ...kindFiles],
   ...["node-agent/qnetd/protocol/", "node-agent/qnetd/vote/", "node-agent/qnetd/session/"],
-  ...["worker/arbiter/", "worker/alerts/"],
+  ...["worker/portable/arbiter/", "worker/portable/alerts/"],
 ]
 
 /** Calls with a replacement, looked for in code, not in comments. */
@@ -75,7 +75,7 @@ const bannedCalls: readonly {
   },
   {
     pattern: /\bseverity: /,
-    within: ["worker/cluster/", "worker/alerts/outbox/", "node-agent/paging/"],
+    within: ["worker/cluster/", "worker/portable/alerts/outbox/", "node-agent/paging/"],
     // They read incidents and problems, and raise no event.
     except: ["worker/cluster/dashboard/described.ts", "worker/cluster/dashboard/verdict.ts"],
     instead: "newEvent, which takes only the kinds of protocol/events/catalogue.ts",
@@ -102,7 +102,11 @@ const bannedCalls: readonly {
     pattern: /\bDate\.now\b|\bnew Date\(\s*\)/,
     within: ["protocol/", "node-agent/", "worker/"],
     // The browser has a clock of its own.
-    except: ["worker/common/clock.ts", "node-agent/host/kernel/clock.ts", "worker/dashboard/browser/main.ts"],
+    except: [
+      "worker/common/clock.ts",
+      "node-agent/host/kernel/clock.ts",
+      "worker/portable/dashboard/browser/main.ts",
+    ],
     instead: "worker/common/clock.ts or node-agent/host/kernel/clock.ts",
   },
   {

@@ -168,18 +168,28 @@ const parts: readonly Part[] = [
   },
   {
     name: "dashboard",
-    prefixes: ["worker/dashboard/"],
+    prefixes: ["worker/portable/dashboard/"],
     mayImport: [...allOf("protocol"), "kinds"],
     packages: "sealed",
   },
   {
     name: "dashboard/browser",
-    prefixes: ["worker/dashboard/browser/"],
+    prefixes: ["worker/portable/dashboard/browser/"],
     mayImport: ["dashboard", "simulation", ...allOf("protocol")],
     packages: "open",
   },
-  { name: "arbiter", prefixes: ["worker/arbiter/"], mayImport: allOf("protocol"), packages: "portable" },
-  { name: "alerts", prefixes: ["worker/alerts/"], mayImport: allOf("protocol"), packages: "portable" },
+  {
+    name: "arbiter",
+    prefixes: ["worker/portable/arbiter/"],
+    mayImport: allOf("protocol"),
+    packages: "portable",
+  },
+  {
+    name: "alerts",
+    prefixes: ["worker/portable/alerts/"],
+    mayImport: allOf("protocol"),
+    packages: "portable",
+  },
   {
     name: "worker",
     prefixes: ["worker/"],
@@ -196,8 +206,8 @@ const entryPoints = [
   "node-agent/packaging/main.ts",
   "node-agent/packaging/repository/main.ts",
   "worker/index.ts",
-  "worker/dashboard/browser/main.ts",
-  "worker/dashboard/browser/what-if.ts",
+  "worker/portable/dashboard/browser/main.ts",
+  "node-agent/simulation/what-if-page.ts",
 ]
 
 describe("imports", () => {

@@ -2,7 +2,7 @@
 import { runDurableObjectAlarm } from "cloudflare:test"
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
 import { wallTime } from "../../../protocol/units.ts"
-import type { ActionResult, View } from "../../../worker/dashboard/view.ts"
+import type { ActionResult, View } from "../../../worker/portable/dashboard/view.ts"
 import { operatorCredential, TestCluster } from "../witness-client.ts"
 import { browse, origin, signIn } from "./browser.ts"
 

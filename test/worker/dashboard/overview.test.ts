@@ -15,9 +15,9 @@ import type { ReportedEvent, Summary } from "../../../protocol/witness/summaries
 import type { Described } from "../../../worker/cluster/dashboard/described.ts"
 import { overviewOf } from "../../../worker/cluster/dashboard/overview.ts"
 import { timelineOf } from "../../../worker/cluster/dashboard/timeline.ts"
-import { toHtml } from "../../../worker/dashboard/html.ts"
-import { overview } from "../../../worker/dashboard/pages/overview.ts"
-import { wantedBy } from "../../../worker/dashboard/timeline/data.ts"
+import { toHtml } from "../../../worker/portable/dashboard/html.ts"
+import { overview } from "../../../worker/portable/dashboard/pages/overview.ts"
+import { wantedBy } from "../../../worker/portable/dashboard/timeline/data.ts"
 import { readRecord } from "../stored.ts"
 import { sendAsOperator, TestCluster } from "../witness-client.ts"
 

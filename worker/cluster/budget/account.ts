@@ -12,10 +12,10 @@ import {
   startsPerRequest,
 } from "../../../protocol/proof-sheet/workers-plan.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
-import type { PlacedEvent } from "../../alerts/incident.ts"
-import { newEvent } from "../../alerts/new-event.ts"
 import type { Plan } from "../../common/plan.ts"
-import type { Quota } from "../../dashboard/pages/clusters.ts"
+import type { PlacedEvent } from "../../portable/alerts/incident.ts"
+import { newEvent } from "../../portable/alerts/new-event.ts"
+import type { Quota } from "../../portable/dashboard/pages/clusters.ts"
 import { alertFromPercent, dayMs, dayOf, type Meter } from "../meter.ts"
 import { type Budget, budgetOf, type Limit, limits, type Use, useOf } from "./budget.ts"
 

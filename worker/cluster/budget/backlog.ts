@@ -11,9 +11,9 @@ import {
   withoutRepeats,
 } from "../../../protocol/events/queue.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
-import { isFlapping } from "../../alerts/flapping.ts"
-import { type Incident, type PlacedEvent, symptomOf } from "../../alerts/incident.ts"
-import { subjectOf } from "../../alerts/new-incident.ts"
+import { isFlapping } from "../../portable/alerts/flapping.ts"
+import { type Incident, type PlacedEvent, symptomOf } from "../../portable/alerts/incident.ts"
+import { subjectOf } from "../../portable/alerts/new-incident.ts"
 import type { BudgetShedding } from "./budget.ts"
 
 export interface Backlog {

@@ -12,8 +12,8 @@ import {
 } from "../../../protocol/proof-sheet/workers-plan.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { Shedding } from "../../../protocol/witness/summaries.ts"
-import type { PlacedEvent } from "../../alerts/incident.ts"
-import { newEvent } from "../../alerts/new-event.ts"
+import type { PlacedEvent } from "../../portable/alerts/incident.ts"
+import { newEvent } from "../../portable/alerts/new-event.ts"
 import { dayMs, dayOf, type Meter, metered } from "../meter.ts"
 
 export const limits = ["requests", "rowsRead", "rowsWritten"] as const

@@ -2,8 +2,8 @@
  * A page as the body of a response. The objects write their expensive pages themselves, because the free plan
  * gives a Worker only 10 ms of CPU time per request.
  */
-import { type DocumentOptions, viewDocument } from "../../dashboard/document.ts"
-import type { View } from "../../dashboard/view.ts"
+import { type DocumentOptions, viewDocument } from "../../portable/dashboard/document.ts"
+import type { View } from "../../portable/dashboard/view.ts"
 
 export interface PageRequest extends Pick<View, "live" | "staleAfter"> {
   readonly query: Readonly<Record<string, string>>

@@ -1,7 +1,7 @@
 /** The description of a cluster as the dashboard reads it. */
 import type { ReportedOverview } from "../../../protocol/witness/reported-overview.ts"
 import type { Severity } from "../../../protocol/witness/summaries.ts"
-import type { DescribedPast } from "../../dashboard/timeline/described.ts"
+import type { DescribedPast } from "../../portable/dashboard/timeline/described.ts"
 import type { ShownVerdict } from "../verdicts.ts"
 
 /** The fields of `GET /v1/clusters/:cluster` that the pages use, and those that only the pages get. */

@@ -2,8 +2,8 @@
  * The witness's overview of a cluster. States come from the sites' posts, and forecasts and details from the
  * overviews that travel with them. What a silent site reported last is shown as the past. Pure.
  */
-import type { Line, NodeRow, Overview, ServiceRow, SiteRow } from "../../dashboard/overview.ts"
-import { agoText } from "../../dashboard/words.ts"
+import type { Line, NodeRow, Overview, ServiceRow, SiteRow } from "../../portable/dashboard/overview.ts"
+import { agoText } from "../../portable/dashboard/words.ts"
 import type { Described } from "./described.ts"
 import {
   fromAfar,

@@ -1,10 +1,15 @@
 /** The witness's timeline, from its events. Pure. */
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { eventSentence } from "../../../protocol/events/display.ts"
-import { type TimelineData, timelineData, type Wanted, wantedBy } from "../../dashboard/timeline/data.ts"
-import { type DescribedPast, witnessedIn } from "../../dashboard/timeline/described.ts"
-import { pastOfEvents } from "../../dashboard/timeline/from-events.ts"
-import { spanText } from "../../dashboard/timeline/words.ts"
+import {
+  type TimelineData,
+  timelineData,
+  type Wanted,
+  wantedBy,
+} from "../../portable/dashboard/timeline/data.ts"
+import { type DescribedPast, witnessedIn } from "../../portable/dashboard/timeline/described.ts"
+import { pastOfEvents } from "../../portable/dashboard/timeline/from-events.ts"
+import { spanText } from "../../portable/dashboard/timeline/words.ts"
 import { historyShown } from "../overview.ts"
 import { bodyOf, type PageRequest } from "./body.ts"
 import { type Described, openIncidentsIn } from "./described.ts"

@@ -1,7 +1,7 @@
 /** The witness's own part of the diagram: who has its vote, and whom it hears. Pure. */
 import { restTtl } from "../../../protocol/witness/lease.ts"
-import type { Ballot, Line, Vote, WitnessRow } from "../../dashboard/overview.ts"
-import { agoText, sinceText } from "../../dashboard/words.ts"
+import type { Ballot, Line, Vote, WitnessRow } from "../../portable/dashboard/overview.ts"
+import { agoText, sinceText } from "../../portable/dashboard/words.ts"
 import type { Described } from "./described.ts"
 import { enumerated, isReporting, type Source, type Sources } from "./sources.ts"
 

@@ -2,11 +2,11 @@
 
 import type { EventKind } from "../../../protocol/events/catalogue.ts"
 import type { NodeId, WallTime } from "../../../protocol/units.ts"
-import type { PlacedEvent } from "../../alerts/incident.ts"
-import { newEvent } from "../../alerts/new-event.ts"
-import { nameOfNode } from "../../alerts/places.ts"
-import { siteOf, type WitnessConfiguration } from "../../arbiter/configuration.ts"
-import { type CopyWatch, copiedNodes } from "../../arbiter/copies.ts"
+import type { PlacedEvent } from "../../portable/alerts/incident.ts"
+import { newEvent } from "../../portable/alerts/new-event.ts"
+import { nameOfNode } from "../../portable/alerts/places.ts"
+import { siteOf, type WitnessConfiguration } from "../../portable/arbiter/configuration.ts"
+import { type CopyWatch, copiedNodes } from "../../portable/arbiter/copies.ts"
 
 export function copyEvents(
   before: CopyWatch,

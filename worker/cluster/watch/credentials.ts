@@ -9,9 +9,9 @@
 import type { EventKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import type { PlacedEvent } from "../../alerts/incident.ts"
-import { newEvent } from "../../alerts/new-event.ts"
 import type { Scope } from "../../common/scopes.ts"
+import type { PlacedEvent } from "../../portable/alerts/incident.ts"
+import { newEvent } from "../../portable/alerts/new-event.ts"
 
 export interface Credential {
   readonly id: string

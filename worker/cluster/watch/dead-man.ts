@@ -11,7 +11,7 @@
 
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import type { WitnessConfiguration } from "../../arbiter/configuration.ts"
+import type { WitnessConfiguration } from "../../portable/arbiter/configuration.ts"
 import type { Watch } from "./sites.ts"
 
 const second = 1_000

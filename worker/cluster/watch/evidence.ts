@@ -13,9 +13,9 @@ import { linkNumberIn } from "../../../protocol/released-texts.ts"
 import type { NodeId, SiteId, WallTime } from "../../../protocol/units.ts"
 import type { ReportedVerdict } from "../../../protocol/witness/reported-verdict.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
-import type { Condition, ConditionState } from "../../alerts/evidence.ts"
-import { nameOfNode } from "../../alerts/places.ts"
-import type { WitnessConfiguration } from "../../arbiter/configuration.ts"
+import type { Condition, ConditionState } from "../../portable/alerts/evidence.ts"
+import { nameOfNode } from "../../portable/alerts/places.ts"
+import type { WitnessConfiguration } from "../../portable/arbiter/configuration.ts"
 import type { Watch } from "./sites.ts"
 
 /** The part of a site's latest report that is kept for incidents and the overview. */

@@ -2,11 +2,11 @@
 import type { Epoch, WallTime } from "../../../protocol/units.ts"
 import type { LeaseHolder } from "../../../protocol/witness/lease.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
-import type { PlacedEvent } from "../../alerts/incident.ts"
-import { newEvent } from "../../alerts/new-event.ts"
-import { isRolledBack } from "../../arbiter/admission.ts"
-import type { Restore } from "../../arbiter/restore.ts"
-import { type ArbiterState, entryOf } from "../../arbiter/state.ts"
+import type { PlacedEvent } from "../../portable/alerts/incident.ts"
+import { newEvent } from "../../portable/alerts/new-event.ts"
+import { isRolledBack } from "../../portable/arbiter/admission.ts"
+import type { Restore } from "../../portable/arbiter/restore.ts"
+import { type ArbiterState, entryOf } from "../../portable/arbiter/state.ts"
 
 /** One event for each lease that was granted to a new holder or released. */
 export function leaseEvents(

@@ -8,10 +8,10 @@
 
 import type { NodeId, WallTime } from "../../../protocol/units.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
-import type { PlacedEvent } from "../../alerts/incident.ts"
-import { newEvent } from "../../alerts/new-event.ts"
-import { nameOfNode } from "../../alerts/places.ts"
-import { siteOf, type WitnessConfiguration } from "../../arbiter/configuration.ts"
+import type { PlacedEvent } from "../../portable/alerts/incident.ts"
+import { newEvent } from "../../portable/alerts/new-event.ts"
+import { nameOfNode } from "../../portable/alerts/places.ts"
+import { siteOf, type WitnessConfiguration } from "../../portable/arbiter/configuration.ts"
 import type { Watch } from "./sites.ts"
 
 export interface MemberWatch {

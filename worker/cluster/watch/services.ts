@@ -6,8 +6,8 @@
 import { interruptions } from "../../../protocol/events/interruptions.ts"
 import type { Epoch, NodeId, WallTime } from "../../../protocol/units.ts"
 import type { ServiceReport, Summary } from "../../../protocol/witness/summaries.ts"
-import type { PlacedEvent } from "../../alerts/incident.ts"
-import { newEvent } from "../../alerts/new-event.ts"
+import type { PlacedEvent } from "../../portable/alerts/incident.ts"
+import { newEvent } from "../../portable/alerts/new-event.ts"
 
 export interface ServiceWatch {
   readonly state: string

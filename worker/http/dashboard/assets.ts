@@ -1,5 +1,5 @@
 /** Serves the dashboard's static files where the platform does not serve them. */
-import { securityHeaders } from "../../dashboard/document.ts"
+import { securityHeaders } from "../../portable/dashboard/document.ts"
 import { refusal } from "../answers.ts"
 
 const types: Readonly<Record<string, string>> = {

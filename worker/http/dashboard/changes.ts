@@ -1,7 +1,7 @@
 /** The witness's audit log in words. */
 
 import { silenceReasonIn } from "../../../protocol/released-texts.ts"
-import type { ChangeRow } from "../../dashboard/pages/changes.ts"
+import type { ChangeRow } from "../../portable/dashboard/pages/changes.ts"
 
 /** In the format of the API. */
 interface ListedChange {

@@ -1,12 +1,12 @@
 /** The operations on the witness's dashboard. None of them affects the cluster's machines. */
 import * as v from "valibot"
 import { silenceSchema } from "../../alert-service/commands.ts"
-import { messageOf } from "../../alerts/rules/schema-messages.ts"
 import type { ObjectAnswer } from "../../cluster/cluster.ts"
 import { readClock } from "../../common/clock.ts"
 import { errorAnswer } from "../../common/errors.ts"
-import type { ActionResult } from "../../dashboard/view.ts"
-import { durationText } from "../../dashboard/words.ts"
+import { messageOf } from "../../portable/alerts/rules/schema-messages.ts"
+import type { ActionResult } from "../../portable/dashboard/view.ts"
+import { durationText } from "../../portable/dashboard/words.ts"
 import type { ApiCommand } from "../api.ts"
 
 /** Returns the command for a dashboard request, or an error message if the request is invalid. */

@@ -1,8 +1,8 @@
 /** The alert rules for their page. Of a receiver's settings, only the name of its server is passed on. */
-import { formatMatcher } from "../../alerts/rules/matchers.ts"
-import { groupLabels, timingsOf } from "../../alerts/rules/routes.ts"
-import type { AlertRules } from "../../alerts/rules/rules.ts"
-import type { ShownRules } from "../../dashboard/pages/rules.ts"
+import { formatMatcher } from "../../portable/alerts/rules/matchers.ts"
+import { groupLabels, timingsOf } from "../../portable/alerts/rules/routes.ts"
+import type { AlertRules } from "../../portable/alerts/rules/rules.ts"
+import type { ShownRules } from "../../portable/dashboard/pages/rules.ts"
 
 /** The answer to `show-rules`. */
 interface StoredRules {

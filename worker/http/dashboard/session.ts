@@ -7,12 +7,12 @@
  */
 import * as jose from "jose"
 import * as v from "valibot"
-import { openText, readKeyRing, sealText } from "../../alerts/sealing.ts"
 import type { ClusterWitness } from "../../cluster/cluster.ts"
 import type { SessionId } from "../../cluster/dashboard/sessions.ts"
 import { readClock } from "../../common/clock.ts"
 import type { Environment } from "../../common/environment.ts"
 import { type Scope, scopes } from "../../common/scopes.ts"
+import { openText, readKeyRing, sealText } from "../../portable/alerts/sealing.ts"
 import { askCluster, registryOf } from "../clusters.ts"
 
 const cookieName = "quorumbeat-session"

@@ -1,8 +1,8 @@
 /** The sign-in page, and the page to which it leads. */
 import * as v from "valibot"
-import { type Child, h } from "../../dashboard/element.ts"
-import { icon } from "../../dashboard/icons.ts"
-import { field } from "../../dashboard/pages/parts.ts"
+import { type Child, h } from "../../portable/dashboard/element.ts"
+import { icon } from "../../portable/dashboard/icons.ts"
+import { field } from "../../portable/dashboard/pages/parts.ts"
 import { clusterNamePattern } from "../clusters.ts"
 
 const text = v.fallback(v.pipe(v.string(), v.trim()), "")

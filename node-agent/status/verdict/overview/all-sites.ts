@@ -3,7 +3,7 @@
  * it runs, so the answer for a failure is the worst of all sites. The verdict stays the node's own. Pure.
  */
 import type { ReportedOverview } from "../../../../protocol/witness/reported-overview.ts"
-import { conditionLooks } from "../../../../worker/dashboard/diagram/looks.ts"
+import { conditionLooks } from "../../../../worker/portable/dashboard/diagram/looks.ts"
 import type {
   Ballot,
   IfLost,
@@ -11,7 +11,7 @@ import type {
   Problem,
   ServiceRow,
   Verdict,
-} from "../../../../worker/dashboard/overview.ts"
+} from "../../../../worker/portable/dashboard/overview.ts"
 import type { SiteReport } from "../../../control/api/site-report.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import { worstAnswer } from "./losses.ts"

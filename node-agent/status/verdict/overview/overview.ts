@@ -4,7 +4,7 @@ import type { ClusterConfig } from "../../../../protocol/configuration/cluster.t
 import { formatLink, linksOf } from "../../../../protocol/configuration/spare-links.ts"
 import type { Loss } from "../../../../protocol/losses.ts"
 import { onThisNode, type Viewpoint } from "../../../../protocol/verdict.ts"
-import { outOfDate } from "../../../../worker/dashboard/out-of-date.ts"
+import { outOfDate } from "../../../../worker/portable/dashboard/out-of-date.ts"
 import type {
   IfLost,
   LinkRow,
@@ -12,7 +12,7 @@ import type {
   Overview,
   SiteRow,
   Topology,
-} from "../../../../worker/dashboard/overview.ts"
+} from "../../../../worker/portable/dashboard/overview.ts"
 import type { StatusAnswer } from "../../../control/api/local-api.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import { membershipOf } from "../membership.ts"

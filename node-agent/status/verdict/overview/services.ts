@@ -6,7 +6,7 @@ import type { ClusterConfig, NodeConfig, ResourceConfig } from "../../../../prot
 import { isScoped } from "../../../../protocol/configuration/scope.ts"
 import { serviceName } from "../../../../protocol/units.ts"
 import type { FailureForecast, Whereabouts } from "../../../../protocol/verdict.ts"
-import type { ServiceRow, Successor } from "../../../../worker/dashboard/overview.ts"
+import type { ServiceRow, Successor } from "../../../../worker/portable/dashboard/overview.ts"
 import type { StatusAnswer } from "../../../control/api/local-api.ts"
 import type { Hypothesis } from "../../../core/service/plan/hypothesis.ts"
 import { kinds } from "../../../resources/kinds.ts"

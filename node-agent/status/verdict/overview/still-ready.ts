@@ -4,7 +4,7 @@ import type { ClusterConfig } from "../../../../protocol/configuration/cluster.t
 import { viewStanding } from "../../../../protocol/configuration/votes.ts"
 import type { Answer } from "../../../../protocol/losses.ts"
 import { serviceName } from "../../../../protocol/units.ts"
-import type { IfLost } from "../../../../worker/dashboard/overview.ts"
+import type { IfLost } from "../../../../worker/portable/dashboard/overview.ts"
 import type { StatusAnswer } from "../../../control/api/local-api.ts"
 import { planOf } from "../../../core/service/plan/plan.ts"
 import { modelOfStatus } from "../../preview/site-model.ts"

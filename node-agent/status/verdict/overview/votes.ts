@@ -1,8 +1,14 @@
 /** Who votes for whom, and the lines over which the votes travel, as one node knows them. */
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { expectedVotes, siteLayout, ticketVoters } from "../../../../protocol/configuration/votes.ts"
-import type { Ballot, Line, Topology, Vote, WitnessRow } from "../../../../worker/dashboard/overview.ts"
-import { agoText, milliseconds } from "../../../../worker/dashboard/words.ts"
+import type {
+  Ballot,
+  Line,
+  Topology,
+  Vote,
+  WitnessRow,
+} from "../../../../worker/portable/dashboard/overview.ts"
+import { agoText, milliseconds } from "../../../../worker/portable/dashboard/words.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import { lostTickets } from "../whereabouts.ts"
 

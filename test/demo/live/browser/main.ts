@@ -1,6 +1,6 @@
 /** Keeps the demo's control bar up to date, sends its orders, and leaves the view of a node that is down. */
-import { drawInto } from "../../../../worker/dashboard/browser/draw.ts"
-import type { Element as Drawn } from "../../../../worker/dashboard/element.ts"
+import { drawInto } from "../../../../worker/portable/dashboard/browser/draw.ts"
+import type { Element as Drawn } from "../../../../worker/portable/dashboard/element.ts"
 
 interface Update {
   readonly bar: Drawn

@@ -19,7 +19,7 @@ import { unsealed } from "../../../../node-agent/status/preview/stand-in-cipher.
 import { siteLayout } from "../../../../protocol/configuration/votes.ts"
 import { type Epoch, type RingId, type SiteId, sameRing, siteId } from "../../../../protocol/units.ts"
 import { quorumLease } from "../../../../protocol/witness/lease.ts"
-import type { ArbiterState } from "../../../../worker/arbiter/state.ts"
+import type { ArbiterState } from "../../../../worker/portable/arbiter/state.ts"
 import type { Answer } from "../world.ts"
 
 type Entry = OrderedState["commands"][number]

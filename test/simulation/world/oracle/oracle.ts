@@ -31,7 +31,7 @@ import { type Host, trueTime } from "../../../../node-agent/simulation/machine.t
 import type { ConfigurationMark } from "../../../../protocol/frames/frame.ts"
 import { type Instant, type NodeId, type RingId, ringKey, sameRing } from "../../../../protocol/units.ts"
 import { counterMax } from "../../../../protocol/witness/lease.ts"
-import type { ArbiterState } from "../../../../worker/arbiter/state.ts"
+import type { ArbiterState } from "../../../../worker/portable/arbiter/state.ts"
 import { AcknowledgedCommands } from "./commands.ts"
 import { earlyWithoutMajority, forgottenOwner, mayBeAssignedEarly } from "./early.ts"
 import { Grants } from "./grants.ts"

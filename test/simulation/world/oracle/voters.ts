@@ -18,7 +18,7 @@ import {
   type Ticket,
 } from "../../../../protocol/units.ts"
 import { ticketLease } from "../../../../protocol/witness/lease.ts"
-import type { ArbiterState } from "../../../../worker/arbiter/state.ts"
+import type { ArbiterState } from "../../../../worker/portable/arbiter/state.ts"
 
 export interface Stores {
   readonly hosts: ReadonlyMap<NodeId, Host>

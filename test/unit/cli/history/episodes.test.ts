@@ -2,14 +2,14 @@
 import { describe, expect, it } from "vitest"
 import { layoutOf, pastOfNodes } from "../../../../node-agent/cli/history/past.ts"
 import { withStatesAt } from "../../../../node-agent/control/history/history.ts"
-import { toHtml } from "../../../../worker/dashboard/html.ts"
-import { timeline } from "../../../../worker/dashboard/pages/timeline.ts"
-import { timelineData, wantedBy } from "../../../../worker/dashboard/timeline/data.ts"
-import { episodesIn } from "../../../../worker/dashboard/timeline/episodes.ts"
-import { pastOfEvents } from "../../../../worker/dashboard/timeline/from-events.ts"
-import type { Past } from "../../../../worker/dashboard/timeline/model.ts"
-import { waterfallOf } from "../../../../worker/dashboard/timeline/waterfall.ts"
-import { summaryText, titleText } from "../../../../worker/dashboard/timeline/words.ts"
+import { toHtml } from "../../../../worker/portable/dashboard/html.ts"
+import { timeline } from "../../../../worker/portable/dashboard/pages/timeline.ts"
+import { timelineData, wantedBy } from "../../../../worker/portable/dashboard/timeline/data.ts"
+import { episodesIn } from "../../../../worker/portable/dashboard/timeline/episodes.ts"
+import { pastOfEvents } from "../../../../worker/portable/dashboard/timeline/from-events.ts"
+import type { Past } from "../../../../worker/portable/dashboard/timeline/model.ts"
+import { waterfallOf } from "../../../../worker/portable/dashboard/timeline/waterfall.ts"
+import { summaryText, titleText } from "../../../../worker/portable/dashboard/timeline/words.ts"
 import {
   change,
   command,

@@ -6,7 +6,7 @@ import type { HistoryEntry } from "../../../../node-agent/control/history/histor
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { StartSteps } from "../../../../protocol/events/start-steps.ts"
 import { wallTime } from "../../../../protocol/units.ts"
-import type { Past } from "../../../../worker/dashboard/timeline/model.ts"
+import type { Past } from "../../../../worker/portable/dashboard/timeline/model.ts"
 
 export const config = {
   sites: [{ name: "north" }],

@@ -2,10 +2,13 @@
 import { expect, it } from "vitest"
 import { layoutOf } from "../../../../node-agent/cli/history/past.ts"
 import { relatedTo } from "../../../../node-agent/cli/report/related.ts"
-import { episodesIn } from "../../../../worker/dashboard/timeline/episodes.ts"
-import { pastOfEvents, type WitnessEvent } from "../../../../worker/dashboard/timeline/from-events.ts"
-import type { Past, State } from "../../../../worker/dashboard/timeline/model.ts"
-import { summaryText, titleText } from "../../../../worker/dashboard/timeline/words.ts"
+import { episodesIn } from "../../../../worker/portable/dashboard/timeline/episodes.ts"
+import {
+  pastOfEvents,
+  type WitnessEvent,
+} from "../../../../worker/portable/dashboard/timeline/from-events.ts"
+import type { Past, State } from "../../../../worker/portable/dashboard/timeline/model.ts"
+import { summaryText, titleText } from "../../../../worker/portable/dashboard/timeline/words.ts"
 import { config } from "./stories.ts"
 
 const north = layoutOf(config)

@@ -16,7 +16,7 @@ import { incarnation, nodeId } from "../../../../protocol/units.ts"
 import { envelopeCharactersMax, relayedCharactersMax } from "../../../../protocol/witness/envelope.ts"
 import { memoBytesMax } from "../../../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../../../protocol/witness/summaries.ts"
-import { withList } from "../../../../worker/arbiter/sealed-lists.ts"
+import { withList } from "../../../../worker/portable/arbiter/sealed-lists.ts"
 import { configOf } from "../../../support/layouts.ts"
 import { startedNode } from "../node-builder.ts"
 

@@ -10,7 +10,7 @@ import {
   readRingKey,
 } from "../../../../node-agent/host/files/key.ts"
 import { sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
-import { readKeyRing } from "../../../../worker/alerts/sealing.ts"
+import { readKeyRing } from "../../../../worker/portable/alerts/sealing.ts"
 import { temporaryDirectory } from "../../control/fixtures.ts"
 
 describe("key files", () => {

@@ -9,7 +9,7 @@ import {
   workerName,
 } from "../../../../node-agent/host/witness/embedded.ts"
 import { registrationOf } from "../../../../protocol/configuration/registration.ts"
-import { parseConfiguration } from "../../../../worker/arbiter/configuration.ts"
+import { parseConfiguration } from "../../../../worker/portable/arbiter/configuration.ts"
 import { clusterConfig } from "../../control/fixtures.ts"
 
 it("the embedded witness has the same name, class, date and flags as in wrangler.toml", () => {

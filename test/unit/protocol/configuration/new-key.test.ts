@@ -10,7 +10,7 @@ import { fileOf } from "../../../../protocol/configuration/keys.ts"
 import { describeTables } from "../../../../protocol/configuration/lookup.ts"
 import type * as Read from "../../../../protocol/configuration/read.ts"
 import { readToml } from "../../../../protocol/configuration/toml/toml.ts"
-import type * as WhatIf from "../../../../worker/dashboard/what-if.ts"
+import type * as WhatIf from "../../../../worker/portable/dashboard/what-if.ts"
 import {
   accepted,
   digest,
@@ -44,7 +44,7 @@ const load = (file: string) => importPatched(`protocol/configuration/${file}`, p
 const { parseConfig } = (await load("read.ts")) as typeof Read
 const { configChange } = (await load("change/change.ts")) as typeof Change
 const { changeLines, fileDifferences } = (await load("change/texts.ts")) as typeof Texts
-const { whatIfOf } = (await importPatched("worker/dashboard/what-if.ts", patches)) as typeof WhatIf
+const { whatIfOf } = (await importPatched("worker/portable/dashboard/what-if.ts", patches)) as typeof WhatIf
 
 const plain: Plain = {
   ...oneSite(),

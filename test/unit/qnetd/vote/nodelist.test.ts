@@ -8,8 +8,11 @@ import { registeredSettings } from "../../../../node-agent/qnetd/vote/state.ts"
 import { startVote, step, type VoteEvent, type VoteState } from "../../../../node-agent/qnetd/vote/vote.ts"
 import { incarnation, instant, millis, nodeId, wallTime } from "../../../../protocol/units.ts"
 import { encodeSummary, parseSummary, type Summary } from "../../../../protocol/witness/summaries.ts"
-import { parseConfiguration, type WitnessConfiguration } from "../../../../worker/arbiter/configuration.ts"
 import { newRecord, receive } from "../../../../worker/cluster/record.ts"
+import {
+  parseConfiguration,
+  type WitnessConfiguration,
+} from "../../../../worker/portable/arbiter/configuration.ts"
 
 const enrolment: Enrolment = {
   ...{ format: 1, corosync_cluster: "pve", cluster: "pve", url: "https://witness.example", witness: "w" },

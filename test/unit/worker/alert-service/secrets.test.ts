@@ -1,7 +1,7 @@
 /** The receivers' secrets, stored encrypted and read on demand. */
 import { expect, it } from "vitest"
 import { type SecretsDependencies, StoredSecrets } from "../../../../worker/alert-service/secrets.ts"
-import type { AlertSecrets } from "../../../../worker/alerts/rules/rules.ts"
+import type { AlertSecrets } from "../../../../worker/portable/alerts/rules/rules.ts"
 
 function dependencies(keys: { RECEIVER_KEY: string }): SecretsDependencies {
   const settings = new Map<string, string>()

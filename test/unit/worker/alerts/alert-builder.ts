@@ -2,18 +2,18 @@
 
 import { type WallTime, wallTime } from "../../../../protocol/units.ts"
 import type { ReportedEvent } from "../../../../protocol/witness/summaries.ts"
-import type { RoutingContext } from "../../../../worker/alerts/groups.ts"
-import type { Incident, Signal } from "../../../../worker/alerts/incident.ts"
-import type { Notification } from "../../../../worker/alerts/notification.ts"
+import type { RoutingContext } from "../../../../worker/portable/alerts/groups.ts"
+import type { Incident, Signal } from "../../../../worker/portable/alerts/incident.ts"
+import type { Notification } from "../../../../worker/portable/alerts/notification.ts"
 import {
   type Advanced,
   type AlertState,
   advance,
   nextAdvance,
   noAlerts,
-} from "../../../../worker/alerts/router.ts"
-import { parseRules } from "../../../../worker/alerts/rules/rules.ts"
-import type { Silence } from "../../../../worker/alerts/suppression.ts"
+} from "../../../../worker/portable/alerts/router.ts"
+import { parseRules } from "../../../../worker/portable/alerts/rules/rules.ts"
+import type { Silence } from "../../../../worker/portable/alerts/suppression.ts"
 
 export const secret = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
 

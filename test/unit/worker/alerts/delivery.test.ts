@@ -1,8 +1,13 @@
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
-import { type AttemptMade, dispose, refusedForMs, schedules } from "../../../../worker/alerts/delivery.ts"
-import type { Outcome } from "../../../../worker/alerts/notification.ts"
+import {
+  type AttemptMade,
+  dispose,
+  refusedForMs,
+  schedules,
+} from "../../../../worker/portable/alerts/delivery.ts"
+import type { Outcome } from "../../../../worker/portable/alerts/notification.ts"
 import { now } from "./notification-builder.ts"
 
 const first: AttemptMade = { lane: "paging", attempts: 1, firstAt: now, rendering: "full", now, chance: 0.5 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest"
-import { type ConditionState, noEvidence } from "../../../../worker/alerts/evidence.ts"
+import { type ConditionState, noEvidence } from "../../../../worker/portable/alerts/evidence.ts"
 import { circumstances, Router, receiverToml, signal } from "./alert-builder.ts"
 
 const at = (kind: string, subject: string) => signal(kind, subject, { site: "north", node: "a1" })

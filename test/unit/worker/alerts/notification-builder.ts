@@ -1,8 +1,12 @@
 /** Notifications, receivers and answers for tests. The keys are invented but well-formed. */
 
 import { wallTime } from "../../../../protocol/units.ts"
-import type { HttpAnswer, Notification, NotifiedIncident } from "../../../../worker/alerts/notification.ts"
-import type { Receiver } from "../../../../worker/alerts/receivers/receiver.ts"
+import type {
+  HttpAnswer,
+  Notification,
+  NotifiedIncident,
+} from "../../../../worker/portable/alerts/notification.ts"
+import type { Receiver } from "../../../../worker/portable/alerts/receivers/receiver.ts"
 
 export const now = wallTime(Date.UTC(2040, 0, 1, 12))
 

@@ -1,13 +1,13 @@
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { type WallTime, wallTime } from "../../../../protocol/units.ts"
-import type { Notification, Outcome } from "../../../../worker/alerts/notification.ts"
+import type { Notification, Outcome } from "../../../../worker/portable/alerts/notification.ts"
 import {
   failureOf,
   replaceReceivers,
   tested,
   undeliveredMs,
-} from "../../../../worker/alerts/outbox/failures.ts"
+} from "../../../../worker/portable/alerts/outbox/failures.ts"
 import {
   type Attempt,
   begin,
@@ -16,14 +16,14 @@ import {
   replay,
   type SendContext,
   settle,
-} from "../../../../worker/alerts/outbox/outbox.ts"
+} from "../../../../worker/portable/alerts/outbox/outbox.ts"
 import {
   type Changed,
   emptyOutbox,
   type Outbox,
   type QueuedNotification,
-} from "../../../../worker/alerts/outbox/state.ts"
-import { type Receiver, traitsOf } from "../../../../worker/alerts/receivers/receiver.ts"
+} from "../../../../worker/portable/alerts/outbox/state.ts"
+import { type Receiver, traitsOf } from "../../../../worker/portable/alerts/receivers/receiver.ts"
 import { notification, now, receivers } from "./notification-builder.ts"
 
 const ops: Receiver = { ...receivers.pagerduty, name: "ops" }

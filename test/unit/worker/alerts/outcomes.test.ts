@@ -1,9 +1,9 @@
 /** The meaning of each response: the usual one, and the special ones of each service. */
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
-import type { Outcome } from "../../../../worker/alerts/notification.ts"
-import { classify, type Receiver } from "../../../../worker/alerts/receivers/receiver.ts"
-import { retryAfterMs, retryAfterSecondsMs } from "../../../../worker/alerts/retry-after.ts"
+import type { Outcome } from "../../../../worker/portable/alerts/notification.ts"
+import { classify, type Receiver } from "../../../../worker/portable/alerts/receivers/receiver.ts"
+import { retryAfterMs, retryAfterSecondsMs } from "../../../../worker/portable/alerts/retry-after.ts"
 import { allReceivers, answered, now, receivers } from "./notification-builder.ts"
 
 const secrets = /sEcReT|tOkEn-of|ABC-DEF|BwcHBw|e93facc0|token-1234|tk_1234|key-1234|plant-topic/

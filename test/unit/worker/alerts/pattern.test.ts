@@ -1,7 +1,7 @@
 import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
-import { parseMatcher } from "../../../../worker/alerts/rules/matchers.ts"
-import { matchesWhole } from "../../../../worker/alerts/rules/pattern.ts"
+import { parseMatcher } from "../../../../worker/portable/alerts/rules/matchers.ts"
+import { matchesWhole } from "../../../../worker/portable/alerts/rules/pattern.ts"
 
 const javascript = (pattern: string, text: string): boolean => new RegExp(`^(?:${pattern})$`, "u").test(text)
 

@@ -1,7 +1,7 @@
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { type WallTime, wallTime } from "../../../../protocol/units.ts"
-import type { Outcome } from "../../../../worker/alerts/notification.ts"
+import type { Outcome } from "../../../../worker/portable/alerts/notification.ts"
 import {
   brokenAfterMs,
   failuresToOpen,
@@ -11,8 +11,8 @@ import {
   type RateLimit,
   receiverHealthOf,
   restoredLimit,
-} from "../../../../worker/alerts/rate-limit.ts"
-import { traitsOf } from "../../../../worker/alerts/receivers/receiver.ts"
+} from "../../../../worker/portable/alerts/rate-limit.ts"
+import { traitsOf } from "../../../../worker/portable/alerts/receivers/receiver.ts"
 import { allReceivers, now, receivers } from "./notification-builder.ts"
 
 const traits = traitsOf(receivers.telegram)

@@ -1,8 +1,8 @@
 /** The settings that an operator may write, and how they are shown. */
 import * as v from "valibot"
 import { describe, expect, it } from "vitest"
-import { describeReceiver, receiverSchema } from "../../../../worker/alerts/receivers/receiver.ts"
-import { webhookTarget } from "../../../../worker/alerts/target.ts"
+import { describeReceiver, receiverSchema } from "../../../../worker/portable/alerts/receivers/receiver.ts"
+import { webhookTarget } from "../../../../worker/portable/alerts/target.ts"
 import { allReceivers, receivers } from "./notification-builder.ts"
 
 describe.each(allReceivers)("$kind", (receiver) => {

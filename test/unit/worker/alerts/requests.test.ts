@@ -1,8 +1,16 @@
 /** The requests to each service for each action. */
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
-import type { HttpRequest, Notification, RequestContext } from "../../../../worker/alerts/notification.ts"
-import { type Receiver, requestFor, skipReasonOf } from "../../../../worker/alerts/receivers/receiver.ts"
+import type {
+  HttpRequest,
+  Notification,
+  RequestContext,
+} from "../../../../worker/portable/alerts/notification.ts"
+import {
+  type Receiver,
+  requestFor,
+  skipReasonOf,
+} from "../../../../worker/portable/alerts/receivers/receiver.ts"
 import { acknowledged, incident, notification, now, receivers, resolved } from "./notification-builder.ts"
 
 const updated = notification({ action: "update" })

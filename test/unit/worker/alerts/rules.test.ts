@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
-import { receiverSchema } from "../../../../worker/alerts/receivers/receiver.ts"
-import { parseMatcher } from "../../../../worker/alerts/rules/matchers.ts"
-import { formatRulesError, parseRules } from "../../../../worker/alerts/rules/rules.ts"
-import type { TargetPolicy } from "../../../../worker/alerts/target.ts"
+import { receiverSchema } from "../../../../worker/portable/alerts/receivers/receiver.ts"
+import { parseMatcher } from "../../../../worker/portable/alerts/rules/matchers.ts"
+import { formatRulesError, parseRules } from "../../../../worker/portable/alerts/rules/rules.ts"
+import type { TargetPolicy } from "../../../../worker/portable/alerts/target.ts"
 import { receiverToml } from "./alert-builder.ts"
 
 function errors(toml: string): readonly string[] {

@@ -7,7 +7,7 @@ import {
   openText,
   readKeyRing,
   sealText,
-} from "../../../../worker/alerts/sealing.ts"
+} from "../../../../worker/portable/alerts/sealing.ts"
 import { anyCharacter } from "../../../support/any-character.ts"
 
 const base64 = (fill: number, length = 32) => Buffer.alloc(length, fill).toString("base64")

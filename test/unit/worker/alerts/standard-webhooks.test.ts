@@ -3,8 +3,12 @@ import fc from "fast-check"
 import { Webhook } from "standardwebhooks"
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
-import { requestFor } from "../../../../worker/alerts/receivers/receiver.ts"
-import { isWebhookSecret, signatureOf, webhookHeaders } from "../../../../worker/alerts/standard-webhooks.ts"
+import { requestFor } from "../../../../worker/portable/alerts/receivers/receiver.ts"
+import {
+  isWebhookSecret,
+  signatureOf,
+  webhookHeaders,
+} from "../../../../worker/portable/alerts/standard-webhooks.ts"
 import { anyCharacter } from "../../../support/any-character.ts"
 import { notification, receivers, webhookSecret } from "./notification-builder.ts"
 

@@ -1,10 +1,10 @@
 /** Which incidents page: those that follow a notification, and those that an operator has caused. */
 import { describe, expect, it } from "vitest"
-import type { Signal } from "../../../../worker/alerts/incident.ts"
-import { acknowledged } from "../../../../worker/alerts/incidents.ts"
-import type { Notification } from "../../../../worker/alerts/notification.ts"
-import { withIncident } from "../../../../worker/alerts/router.ts"
-import { detailOf, headline } from "../../../../worker/alerts/text.ts"
+import type { Signal } from "../../../../worker/portable/alerts/incident.ts"
+import { acknowledged } from "../../../../worker/portable/alerts/incidents.ts"
+import type { Notification } from "../../../../worker/portable/alerts/notification.ts"
+import { withIncident } from "../../../../worker/portable/alerts/router.ts"
+import { detailOf, headline } from "../../../../worker/portable/alerts/text.ts"
 import { circumstances, type Place, Router, receiverToml, signal } from "./alert-builder.ts"
 
 const down = (node: string, place: Place = {}) => signal("node-down", node, { site: "north", node, ...place })

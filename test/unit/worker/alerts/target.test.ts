@@ -1,6 +1,6 @@
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
-import { webhookTarget } from "../../../../worker/alerts/target.ts"
+import { webhookTarget } from "../../../../worker/portable/alerts/target.ts"
 
 /** Hosts that must not be reached, in every notation that a URL accepts. */
 const corpus: Readonly<Record<string, readonly string[]>> = {

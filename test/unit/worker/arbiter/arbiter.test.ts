@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest"
 import { incarnation, millis, nodeId, stretched } from "../../../../protocol/units.ts"
 import { memoBytesMax } from "../../../../protocol/witness/lease.ts"
-import { documentAge } from "../../../../worker/arbiter/admission.ts"
-import { entryOf } from "../../../../worker/arbiter/state.ts"
+import { documentAge } from "../../../../worker/portable/arbiter/admission.ts"
+import { entryOf } from "../../../../worker/portable/arbiter/state.ts"
 import {
   emptyState,
   mandate,

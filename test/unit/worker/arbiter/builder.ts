@@ -19,9 +19,9 @@ import type {
   LeaseTag,
   Waited,
 } from "../../../../protocol/witness/lease.ts"
-import type { Submission } from "../../../../worker/arbiter/admission.ts"
-import { arbitrate } from "../../../../worker/arbiter/arbiter.ts"
-import { type ArbiterRules, type ArbiterState, entryOf } from "../../../../worker/arbiter/state.ts"
+import type { Submission } from "../../../../worker/portable/arbiter/admission.ts"
+import { arbitrate } from "../../../../worker/portable/arbiter/arbiter.ts"
+import { type ArbiterRules, type ArbiterState, entryOf } from "../../../../worker/portable/arbiter/state.ts"
 
 export const rules: ArbiterRules = {
   version: 1,

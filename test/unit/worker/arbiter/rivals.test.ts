@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest"
 import { epoch, millis, nodeId, stretched } from "../../../../protocol/units.ts"
-import { wantsArbitration } from "../../../../worker/arbiter/arbiter.ts"
-import { entryOf, leaseSummaries } from "../../../../worker/arbiter/state.ts"
+import { wantsArbitration } from "../../../../worker/portable/arbiter/arbiter.ts"
+import { entryOf, leaseSummaries } from "../../../../worker/portable/arbiter/state.ts"
 import { emptyState, mandate, rules, submission, TestArbiter, tag, voice, waited } from "./builder.ts"
 
 const longEnough = stretched(millis(10_000), rules.rho)

@@ -3,7 +3,6 @@ import { describe, expect, test } from "vitest"
 import { registrationOf } from "../../../../protocol/configuration/registration.ts"
 import { cronUse, freePlan } from "../../../../protocol/proof-sheet/workers-plan.ts"
 import { wallTime } from "../../../../protocol/units.ts"
-import { parseConfiguration, type WitnessConfiguration } from "../../../../worker/arbiter/configuration.ts"
 import {
   emptyMeter,
   type Meter,
@@ -12,6 +11,10 @@ import {
   quotaNear,
   withKeepalives,
 } from "../../../../worker/cluster/meter.ts"
+import {
+  parseConfiguration,
+  type WitnessConfiguration,
+} from "../../../../worker/portable/arbiter/configuration.ts"
 import { configOf } from "../../../support/layouts.ts"
 
 const midnight = Date.UTC(2040, 0, 1)

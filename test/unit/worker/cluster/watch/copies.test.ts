@@ -2,9 +2,9 @@ import { describe, expect, test } from "vitest"
 import { registrationOf } from "../../../../../protocol/configuration/registration.ts"
 import { incarnation, nodeId, wallTime } from "../../../../../protocol/units.ts"
 import type { Summary } from "../../../../../protocol/witness/summaries.ts"
-import { parseConfiguration } from "../../../../../worker/arbiter/configuration.ts"
 import { newRecord, receive, type WitnessRecord } from "../../../../../worker/cluster/record.ts"
 import { recalled } from "../../../../../worker/cluster/watch/sites.ts"
+import { parseConfiguration } from "../../../../../worker/portable/arbiter/configuration.ts"
 import { configOf } from "../../../../support/layouts.ts"
 
 const config = configOf("1x2")

@@ -2,7 +2,6 @@
 import { expect, test } from "vitest"
 import { registrationOf } from "../../../../../protocol/configuration/registration.ts"
 import { siteId, type WallTime, wallTime } from "../../../../../protocol/units.ts"
-import { parseConfiguration, type WitnessConfiguration } from "../../../../../worker/arbiter/configuration.ts"
 import {
   deadManAt,
   forOtherWork,
@@ -15,6 +14,10 @@ import {
   type SiteWatch,
   type Watch,
 } from "../../../../../worker/cluster/watch/sites.ts"
+import {
+  parseConfiguration,
+  type WitnessConfiguration,
+} from "../../../../../worker/portable/arbiter/configuration.ts"
 import { configOf } from "../../../../support/layouts.ts"
 
 function registered(): WitnessConfiguration {

@@ -4,8 +4,8 @@ import { registeredSettings } from "../../../../../node-agent/qnetd/vote/state.t
 import { registrationOf } from "../../../../../protocol/configuration/registration.ts"
 import { incarnation, nodeId, siteId, wallTime } from "../../../../../protocol/units.ts"
 import type { Summary } from "../../../../../protocol/witness/summaries.ts"
-import { parseConfiguration } from "../../../../../worker/arbiter/configuration.ts"
 import { emptyWatch, fingerprintOf, noteSummary } from "../../../../../worker/cluster/watch/sites.ts"
+import { parseConfiguration } from "../../../../../worker/portable/arbiter/configuration.ts"
 import { configOf } from "../../../../support/layouts.ts"
 
 /** Without `members`, the node's corosync-qdevice is not connected. */

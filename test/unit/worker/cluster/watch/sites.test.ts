@@ -3,7 +3,6 @@ import { expect, test } from "vitest"
 import { registrationOf } from "../../../../../protocol/configuration/registration.ts"
 import { incarnation, nodeId, siteId, wallTime } from "../../../../../protocol/units.ts"
 import type { Summary } from "../../../../../protocol/witness/summaries.ts"
-import { parseConfiguration, type WitnessConfiguration } from "../../../../../worker/arbiter/configuration.ts"
 import {
   checkSilence,
   emptyWatch,
@@ -11,6 +10,10 @@ import {
   noteSummary,
   type Watched,
 } from "../../../../../worker/cluster/watch/sites.ts"
+import {
+  parseConfiguration,
+  type WitnessConfiguration,
+} from "../../../../../worker/portable/arbiter/configuration.ts"
 import { configOf } from "../../../../support/layouts.ts"
 
 function registered(): WitnessConfiguration {

@@ -1,0 +1,68 @@
+/**
+ * The known state of a condition, independent of any single event. Events can arrive late, twice, from a
+ * different node than the one that reported the start, or not at all. The latest cluster status reports
+ * therefore decide whether an incident may open or close, regardless of their sender (SPEC A6). Pure.
+ */
+
+import { endsOf } from "../../../protocol/events/catalogue.ts"
+import type { WallTime } from "../../../protocol/units.ts"
+import type { PlacedEvent } from "./incident.ts"
+import type { Labels } from "./rules/matchers.ts"
+
+/**
+ * `lasts`, `ended`: according to the latest reports. `restarted`: the reporting node has restarted since, and
+ * will report the condition again if it persists. `removed`: its subject is no longer in the configuration.
+ * `unknown`: only events are available.
+ */
+export type ConditionState = "lasts" | "ended" | "restarted" | "removed" | "unknown"
+
+/** The part of an incident that the evidence is about. */
+export interface Condition {
+  readonly kind: string
+  /** Prefixed with its type, for example `node a2`. */
+  readonly subject: string
+  readonly labels: Labels
+  /** When it started or recurred, oldest first. */
+  readonly beginnings: readonly WallTime[]
+  readonly reported?: Origin | undefined
+}
+
+export interface Evidence {
+  readonly standing: (condition: Condition) => ConditionState
+  /** Whether the node that sent this event has since reported that the condition ended. */
+  readonly isOutdated: (event: PlacedEvent) => boolean
+  /** Set at the witness, which gets each event once. A node that pages also replays events that were sent. */
+  readonly isEachEventNew?: true
+}
+
+export const noEvidence: Evidence = { standing: () => "unknown", isOutdated: () => false }
+
+/** Whether the same node reported a later end among `others` (`Evidence.isOutdated`). */
+export function isOutdatedBy(event: PlacedEvent, others: Iterable<PlacedEvent>): boolean {
+  const ends = endsOf(event.kind)
+  const origin = originOf(event.id)
+  for (const { id, kind, subject } of others) {
+    if (subject === event.subject && ends.includes(kind) && isBefore(origin, originOf(id))) return true
+  }
+  return false
+}
+
+/** The node that noticed an event, its incarnation, and the event's number in that incarnation. */
+export interface Origin {
+  readonly node: number
+  readonly incarnation: number
+  readonly event: number
+}
+
+/** Reads the origin from the id of an event; `undefined` for events of the witness. */
+export function originOf(id: string): Origin | undefined {
+  const [, node, incarnation, event] = /^(?:\d+:)?(\d+)-(\d+)-(\d+)$/.exec(id) ?? []
+  if (node === undefined) return undefined
+  return { node: Number(node), incarnation: Number(incarnation), event: Number(event) }
+}
+
+/** Whether `a` happened before `b`. Only events of one node can be compared, because clocks differ. */
+export function isBefore(a: Origin | undefined, b: Origin | undefined): boolean {
+  if (a === undefined || b === undefined || a.node !== b.node) return false
+  return a.incarnation === b.incarnation ? a.event < b.event : a.incarnation < b.incarnation
+}

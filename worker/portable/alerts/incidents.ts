@@ -1,0 +1,356 @@
+/**
+ * Turns events into incidents. Pure: takes incidents, an event and the time, and returns the new incidents.
+ *
+ *   (none)       -- condition that must last -----> pending
+ *   (none)       -- other condition or occurrence > open
+ *   pending      -- has lasted long enough -------> open
+ *   pending      -- ended before that ------------> resolved      (never reported; its notes have the reason)
+ *   open         -- ended ------------------------> clearing      (still firing, because it may come back)
+ *   open         -- operator acknowledges --------> open, acknowledged
+ *   clearing     -- came back --------------------> open          (the same incident, with a higher count)
+ *   clearing     -- came back after a recovery ---> resolved, then open again (`relapse`)
+ *   clearing     -- did not come back ------------> resolved
+ *   resolved     -- back within `flapWindowMs` ---> open          (the same incident)
+ *
+ * A recurring incident must stay clear for longer each time before it is resolved. A node that flaps for an
+ * hour is therefore one incident with a count. Whether a condition has ended does not depend on events alone
+ * (`evidence.ts`).
+ */
+
+import { type CatalogueEntry, entryOfKind } from "../../../protocol/events/catalogue.ts"
+import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
+import { type ConditionState, type Evidence, isBefore, noEvidence, originOf } from "./evidence.ts"
+import { clearHold, flapWindowMs, recoveryTime, withBeginning } from "./flapping.ts"
+import {
+  type Incident,
+  type Incidents,
+  isMomentary,
+  type KindRule,
+  noted,
+  type PlacedEvent,
+  type Signal,
+  symptomOf,
+} from "./incident.ts"
+import { newEvent } from "./new-event.ts"
+import { newIncident, subjectOf } from "./new-incident.ts"
+
+/** A cluster of 64 nodes with every link down has fewer incidents. Critical ones have twice the room. */
+const incidentsMax = 400
+
+/** The inputs for evaluating incidents. */
+export interface IncidentContext {
+  readonly rules: Readonly<Record<string, KindRule>>
+  readonly evidence: Evidence
+}
+
+/** Applies one event. Incidents that do not change stay the same objects. */
+export function takeSignal(
+  incidents: Incidents,
+  signal: Signal,
+  judgement: IncidentContext,
+  now: WallTime,
+): Incidents {
+  const { event } = signal
+  const entry = entryOfKind(event.kind, event.severity)
+  switch (entry.effect) {
+    case "noted":
+      return incidents
+    case "ends":
+      return entry.ends.reduce((all, kind) => end(all, kind, signal, judgement, now), incidents)
+    case "opens":
+      return beginCondition(incidents, entry, signal, judgement, now)
+    case "happens":
+      return begin(incidents, entry, signal, judgement.rules[event.kind] ?? {}, now)
+  }
+}
+
+/** The incidents whose phase contradicts the evidence, each with the state that the evidence shows. */
+export function contradicted(
+  incidents: Incidents,
+  { standing }: Evidence,
+): readonly (readonly [string, Incident, ConditionState])[] {
+  return [...incidents].flatMap(([symptom, incident]) => {
+    const { phase } = incident
+    if (phase === "resolved") return []
+    const found = standing(incident)
+    if (isMomentary(incident) && found !== "removed") return []
+    const isWrong = phase === "clearing" ? found === "lasts" : found === "ended" || found === "restarted"
+    return isWrong || found === "removed" ? [[symptom, incident, found] as const] : []
+  })
+}
+
+/** Ends or reopens an incident to match the evidence. */
+export function corrected(
+  incident: Incident,
+  standing: ConditionState,
+  { rules }: IncidentContext,
+  now: WallTime,
+): Incident {
+  if (standing === "removed") return resolved(incident, "its subject was removed from the configuration", now)
+  if (standing !== "lasts") {
+    const atLeast = standing === "restarted" ? reportedAgainMs : 0
+    return ended(incident, rules[incident.kind] ?? {}, { atLeast, now })
+  }
+  const text = "it had not ended"
+  return noted({ ...incident, phase: "open", dueAt: undefined }, text, now)
+}
+
+/** After a restart, a node reports ongoing conditions again within this time. */
+const reportedAgainMs = 600_000
+
+/** Opens, resolves and forgets incidents whose deadlines have passed. */
+export function expireIncidents(incidents: Incidents, now: WallTime): Incidents {
+  let next = incidents
+  for (const [symptom, incident] of incidents) {
+    const { dueAt, phase } = incident
+    if (phase === "resolved") {
+      if (now - (incident.resolvedAt ?? now) > flapWindowMs) next = without(next, symptom)
+      continue
+    }
+    if (dueAt === undefined || dueAt > now) continue
+    const after = phase === "pending" ? opened(incident, now) : resolved(incident, "it did not recur", now)
+    next = new Map(next).set(symptom, after)
+  }
+  return next
+}
+
+/** When `expireIncidents` next has work to do. Forgetting resolved incidents does not trigger a run. */
+export function nextExpiry(incidents: Incidents): WallTime | undefined {
+  const live = [...incidents.values()].filter(({ phase }) => phase !== "resolved")
+  return earliest(...live.map(({ dueAt }) => dueAt))
+}
+
+export function acknowledged(incident: Incident, by: string, now: WallTime): Incident {
+  return noted({ ...incident, acknowledged: { by, at: now } }, `acknowledged by ${by}`, now)
+}
+
+/** Resolves an incident manually. If its condition still holds, the next event reopens it. */
+export function resolvedBy(incident: Incident, by: string, now: WallTime): Incident {
+  return resolved(incident, `resolved by ${by}`, now)
+}
+
+/** Whether the change from `was` to `is` is the return of a condition after a recovery (SPEC A6.7). */
+export function isRelapse(was: Incident, is: Incident, now: WallTime): boolean {
+  return was.phase === "clearing" && is.phase === "open" && (was.recoveredAt ?? Infinity) <= now
+}
+
+/** The first half of a relapse. Only a resolution ends an acknowledgement that was given at a pager. */
+export function recovered(incident: Incident, now: WallTime): Incident {
+  return resolved(incident, "it had recovered before it returned", now)
+}
+
+/** The second half: `was` is the recovered incident, and `is` has the news about the condition. */
+export function relapse(was: Incident, is: Incident, { rules }: IncidentContext, now: WallTime): Incident {
+  const entry = entryOfKind(is.kind, "warning")
+  const forMs = rules[is.kind]?.forMs ?? (entry.effect === "opens" ? entry.forMs : 0)
+  const again: Incident = {
+    ...is,
+    ...(forMs > 0 ? { phase: "pending", dueAt: wallTime(now + forMs) } : { openedAt: now }),
+    acknowledged: undefined,
+    count: was.count + 1,
+    beginnings: withBeginning(was.beginnings, now),
+    relapses: withBeginning(was.relapses ?? [], now),
+    notes: was.notes,
+  }
+  return noted(again, `happened again (${again.count} times)`, now)
+}
+
+function begin(
+  incidents: Incidents,
+  entry: CatalogueEntry & { readonly effect: "opens" | "happens" },
+  signal: Signal,
+  rule: KindRule,
+  now: WallTime,
+): Incidents {
+  const { event } = signal
+  const subject = subjectOf(entry, signal)
+  const symptom = symptomOf(event.kind, subject)
+  const known = incidents.get(symptom)
+  const forMs = entry.effect === "opens" ? (rule.forMs ?? entry.forMs) : 0
+  const lasts = entry.effect === "happens" ? wallTime(now + entry.lastsMs) : undefined
+  const reported = originOf(event.id)
+  const plannedMs = event.severity === "info" ? entry.plannedMs : undefined
+  const plannedUntil = plannedMs === undefined ? undefined : wallTime(now + (rule.plannedMs ?? plannedMs))
+  if (known === undefined) {
+    const fresh = { ...newIncident(entry, signal, rule, now), plannedUntil }
+    const room = fresh.severity === "critical" ? 2 * incidentsMax : incidentsMax
+    if (incidents.size >= room) return overflow(incidents, signal, now)
+    const incident =
+      forMs > 0 ? { ...fresh, dueAt: wallTime(now + forMs) } : opened({ ...fresh, dueAt: lasts }, now)
+    return new Map(incidents).set(symptom, incident)
+  }
+  const { detail, site = "", peer = "", node = "" } = event
+  // A one-off event may recur at another place, where other incidents explain it.
+  const labels = lasts === undefined ? known.labels : { ...known.labels, site, peer, node }
+  if (known.phase === "pending" || known.phase === "open") {
+    // The witness sees only that a node is missing. The node's neighbours know why.
+    if (known.plannedUntil !== undefined && reported === undefined) return incidents
+    const isNews = known.detail !== detail || lasts !== undefined || isBefore(known.reported, reported)
+    const planned = plannedUntil && (known.plannedUntil ?? plannedUntil)
+    return isNews
+      ? new Map(incidents).set(symptom, {
+          ...known,
+          detail,
+          labels,
+          reported,
+          plannedUntil: planned,
+          dueAt: lasts ?? known.dueAt,
+        })
+      : incidents
+  }
+  const beginnings = withBeginning(known.beginnings, now)
+  const again = {
+    ...known,
+    ...{
+      detail,
+      labels,
+      reported,
+      plannedUntil,
+      beginnings,
+      count: known.count + 1,
+      resolvedAt: undefined,
+      isMissed: undefined,
+      dueAt: lasts,
+    },
+  }
+  const text = `happened again (${again.count} times)`
+  const wasResolved = known.phase === "resolved"
+  if (wasResolved && forMs > 0) {
+    const pending: Incident = {
+      ...again,
+      phase: "pending",
+      acknowledged: undefined,
+      dueAt: wallTime(now + forMs),
+    }
+    return new Map(incidents).set(symptom, pending)
+  }
+  // An acknowledgement stays valid while the incident comes and goes, but not after it was resolved.
+  const acknowledgement = wasResolved ? undefined : known.acknowledged
+  const open: Incident = {
+    ...again,
+    phase: "open",
+    acknowledged: acknowledgement,
+    openedAt: wasResolved ? now : (known.openedAt ?? now),
+  }
+  return new Map(incidents).set(symptom, noted(open, text, now))
+}
+
+/** Opens an incident, and resolves it at once if its condition has already ended (a late report). */
+function beginCondition(
+  before: Incidents,
+  entry: CatalogueEntry & { readonly effect: "opens" },
+  signal: Signal,
+  { evidence, rules }: IncidentContext,
+  now: WallTime,
+): Incidents {
+  const after = begin(before, entry, signal, rules[signal.event.kind] ?? {}, now)
+  const symptom = symptomOf(signal.event.kind, subjectOf(entry, signal))
+  const [was, is] = [before.get(symptom), after.get(symptom)]
+  if (is === undefined || is === was || was?.phase === "pending" || was?.phase === "open") return after
+  if (evidence.standing(is) !== "ended" && !evidence.isOutdated(signal.event)) return after
+  const text = "it had ended before it was reported"
+  if (evidence.isEachEventNew && isMissedOutage(was, is, signal.event, now)) {
+    const over = { ...is, detail: `already over (${text}): ${is.detail}` }
+    const clearing = ended(over, rules[is.kind] ?? {}, { atLeast: missedOutageMs, now })
+    return new Map(after).set(symptom, { ...clearing, recoveredAt: now, isMissed: true })
+  }
+  // An incident that is still firing continues to clear.
+  const past = was?.phase === "clearing" ? { ...was, count: is.count } : resolved(is, text, now)
+  return new Map(after).set(symptom, past)
+}
+
+/** A report that is this late has waited for the witness. */
+const lateMs = 5_000
+/** Longer than any sensible `group_wait`. */
+const missedOutageMs = 300_000
+
+/** Whether this is the first news of a critical incident, because the witness was away (SPEC A6). */
+function isMissedOutage(
+  was: Incident | undefined,
+  is: Incident,
+  { at, kind }: PlacedEvent,
+  now: WallTime,
+): boolean {
+  const isNew = was === undefined || (was.resolvedAt !== undefined && was.resolvedAt < at)
+  const wouldPage = is.phase === "open" && is.severity === "critical" && is.plannedUntil === undefined
+  // A split brain may have damaged data, however soon it ended.
+  return isNew && wouldPage && (now - at >= lateMs || kind === "dual-active")
+}
+
+function end(
+  incidents: Incidents,
+  kind: string,
+  signal: Signal,
+  { rules, evidence }: IncidentContext,
+  now: WallTime,
+): Incidents {
+  const symptom = symptomOf(kind, subjectOf(entryOfKind(kind, "warning"), signal))
+  const known = incidents.get(symptom)
+  if (known === undefined || known.phase === "resolved" || known.phase === "clearing") return incidents
+  // The end event arrived late, and the condition has recurred since.
+  if (isBefore(originOf(signal.event.id), known.reported) || evidence.standing(known) === "lasts")
+    return incidents
+  return new Map(incidents).set(symptom, ended(known, rules[kind] ?? {}, { atLeast: 0, now }))
+}
+
+/** `atLeast`: how long the condition must stay clear, in ms, if its kind does not require more. */
+function ended(
+  known: Incident,
+  rule: KindRule,
+  { atLeast, now }: { readonly atLeast: number; readonly now: WallTime },
+): Incident {
+  if (known.phase === "pending") return resolved(known, "it ended before its `for` duration had passed", now)
+  const entry = entryOfKind(known.kind, "warning")
+  const base = rule.clearMs ?? (entry.effect === "opens" ? entry.clearMs : 0)
+  const hold = Math.max(clearHold(known.beginnings, base, now), atLeast)
+  if (hold === 0) return resolved(known, "it ended", now)
+  const text = `ended; will be resolved if it does not recur within ${Math.round(hold / 1_000)} s`
+  const recoveredAt = wallTime(now + Math.max(recoveryTime(known.relapses ?? [], base, now), atLeast))
+  const clearing: Incident = { ...known, phase: "clearing", dueAt: wallTime(now + hold), recoveredAt }
+  return noted(clearing, text, now)
+}
+
+function opened(incident: Incident, now: WallTime): Incident {
+  const dueAt =
+    incident.phase === "pending" && incident.dueAt !== undefined && incident.dueAt <= now
+      ? undefined
+      : incident.dueAt
+  return noted({ ...incident, phase: "open", openedAt: now, dueAt }, "opened", now)
+}
+
+function resolved(incident: Incident, text: string, now: WallTime): Incident {
+  return noted(
+    { ...incident, phase: "resolved", dueAt: undefined, resolvedAt: now },
+    `resolved: ${text}`,
+    now,
+  )
+}
+
+/** Forgets a resolved incident to make room. If there is none, one incident reports the overflow. */
+function overflow(incidents: Incidents, signal: Signal, now: WallTime): Incidents {
+  const [symptom] = [...incidents].find(([, { phase }]) => phase === "resolved") ?? []
+  if (symptom !== undefined) {
+    const room = without(incidents, symptom)
+    return takeSignal(room, signal, { rules: {}, evidence: noEvidence }, now)
+  }
+  const event = newEvent("incidents-overflow", Math.floor(now / flapWindowMs), {
+    at: signal.event.at,
+    subject: "witness",
+    detail: `more than ${incidentsMax} incidents; not recorded: ${signal.event.kind} of ${signal.event.subject}`,
+  })
+  const entry = entryOfKind(event.kind, event.severity)
+  if (entry.effect !== "happens") return incidents
+  const known = incidents.get(symptomOf(event.kind, subjectOf(entry, { ...signal, event })))
+  if (known !== undefined) return incidents
+  const fresh = newIncident(entry, { ...signal, event }, {}, now)
+  return new Map(incidents).set(
+    symptomOf(fresh.kind, fresh.subject),
+    opened({ ...fresh, dueAt: wallTime(now + entry.lastsMs) }, now),
+  )
+}
+
+function without(incidents: Incidents, symptom: string): Incidents {
+  const rest = new Map(incidents)
+  rest.delete(symptom)
+  return rest
+}

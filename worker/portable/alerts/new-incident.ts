@@ -1,0 +1,70 @@
+/** Creates an incident from its first event. Pure. */
+
+import type { CatalogueEntry } from "../../../protocol/events/catalogue.ts"
+import type { WallTime } from "../../../protocol/units.ts"
+import type { Severity } from "../../../protocol/witness/summaries.ts"
+import { originOf } from "./evidence.ts"
+import { type Incident, incidentId, type KindRule, type Signal } from "./incident.ts"
+
+/** Creates the incident for a new condition or one-off event. It is not open yet. */
+export function newIncident(
+  entry: CatalogueEntry & { readonly effect: "opens" | "happens" },
+  signal: Signal,
+  rule: KindRule,
+  now: WallTime,
+): Incident {
+  const { event, cluster } = signal
+  const subject = subjectOf(entry, signal)
+  const severity = rule.severity ?? worse(entry.severity, event.severity)
+  return {
+    id: incidentId(cluster, event.kind, subject, event.cause ?? event.id),
+    kind: event.kind,
+    severity,
+    subject,
+    title: titleOf(entry, signal),
+    detail: event.detail,
+    labels: {
+      cluster,
+      kind: event.kind,
+      severity,
+      subject,
+      site: event.site ?? "",
+      peer: event.peer ?? "",
+      node: event.node ?? "",
+    },
+    phase: "pending",
+    acknowledged: undefined,
+    since: now,
+    openedAt: undefined,
+    dueAt: undefined,
+    resolvedAt: undefined,
+    count: 1,
+    beginnings: [now],
+    notes: [],
+    reported: originOf(event.id),
+  }
+}
+
+/** The event's subject, prefixed with its type. It distinguishes incidents of the same kind. */
+export function subjectOf({ noun }: CatalogueEntry, { event }: Signal): string {
+  const { peer, site } = event
+  const subject = `${noun} ${event.subject}`
+  // Two sites that cannot reach the same third site are two incidents.
+  return peer === undefined || noun !== "site" ? subject : `${subject} from ${site ?? "elsewhere"}`
+}
+
+/** A subject with two sites is a key, and does not read as part of a sentence. */
+function titleOf(entry: CatalogueEntry, signal: Signal): string {
+  const { kind, subject, site, peer } = signal.event
+  if (kind === "wan-cut") return `sites ${site} and ${peer} reach the witness but not each other`
+  if (kind === "site-unreachable" && site !== undefined && peer !== undefined)
+    return `site ${subject} ${entry.title} from ${site}`
+  return `${subjectOf(entry, signal)} ${entry.title}`
+}
+
+const severities: readonly Severity[] = ["info", "warning", "critical"]
+
+/** An event may raise the severity that the catalogue has for its kind, but not lower it. */
+function worse(a: Severity, b: Severity): Severity {
+  return severities.indexOf(a) >= severities.indexOf(b) ? a : b
+}

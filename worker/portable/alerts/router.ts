@@ -1,0 +1,352 @@
+/**
+ * The alert router: takes events and the time, returns the new state and the notifications to send. Pure. The
+ * caller stores what changed and queues the notifications in one transaction. Agents use the same code to
+ * page while the witness is unreachable, and `rehearsal.ts` uses it to test rules against recorded events.
+ */
+
+import { entryOfKind } from "../../../protocol/events/catalogue.ts"
+import { earliest, type WallTime } from "../../../protocol/units.ts"
+import { type Evidence, noEvidence } from "./evidence.ts"
+import {
+  checkGroup,
+  type Group,
+  groupKey,
+  type Releases,
+  type Remark,
+  type RoutingContext,
+  released,
+} from "./groups.ts"
+import {
+  type Incident,
+  type Incidents,
+  isMomentary,
+  type KindRule,
+  noted,
+  type PlacedEvent,
+  type Signal,
+  symptomOf,
+} from "./incident.ts"
+import {
+  contradicted,
+  corrected,
+  expireIncidents,
+  type IncidentContext,
+  isRelapse,
+  nextExpiry,
+  recovered,
+  relapse,
+  takeSignal,
+} from "./incidents.ts"
+import { newEvent } from "./new-event.ts"
+import { subjectOf } from "./new-incident.ts"
+import type { Notification } from "./notification.ts"
+import { failingKind, failingReceivers, targetsOf } from "./rules/routes.ts"
+import type { AlertRules } from "./rules/rules.ts"
+import { joined, separated, withFreeLead } from "./succession.ts"
+
+export interface AlertState {
+  readonly incidents: Incidents
+  readonly groups: ReadonlyMap<string, Group>
+}
+
+export interface Advanced {
+  readonly state: AlertState
+  readonly notifications: readonly Notification[]
+}
+
+export const noAlerts: AlertState = { incidents: new Map(), groups: new Map() }
+
+/** Applies events and everything that is due at `now`. */
+export function advance(
+  state: AlertState,
+  signals: readonly Signal[],
+  circumstances: RoutingContext,
+  now: WallTime,
+): Advanced {
+  const { rules, cluster, evidence = noEvidence } = circumstances
+  const judgement = { rules: kindRules(rules), evidence }
+  const withWan = (incidents: Incidents, signal: Signal): Incidents => {
+    const derived = wanSignal(incidents, signal)
+    return derived === undefined ? incidents : takeSignal(incidents, derived, judgement, now)
+  }
+  const correct = (before: Incidents, coming: readonly Signal[] = []): Incidents =>
+    contradicted(before, evidence).reduce((incidents, [symptom, incident, standing]) => {
+      // A condition that returns with an event is reopened by that event, which counts the return.
+      if (standing === "lasts" && coming.some((signal) => symptomIn(signal) === symptom)) return incidents
+      const next = new Map(incidents).set(symptom, corrected(incident, standing, judgement, now))
+      return withWan(next, { cluster, event: eventOf(incident, now) })
+    }, before)
+  let incidents = expireIncidents(correct(state.incidents, signals), now)
+  for (const signal of signals) {
+    incidents = withWan(takeSignal(incidents, signal, judgement, now), signal)
+  }
+  incidents = correct(incidents)
+  return settleWithRelapses(state, incidents, { circumstances, judgement }, now)
+}
+
+function symptomIn(signal: Signal): string {
+  const { kind, severity } = signal.event
+  return symptomOf(kind, subjectOf(entryOfKind(kind, severity), signal))
+}
+
+/** An incident that has returned after a recovery is first resolved at its receivers, and then sent again. */
+function settleWithRelapses(
+  { incidents: before, groups }: AlertState,
+  incidents: Incidents,
+  {
+    circumstances,
+    judgement,
+  }: { readonly circumstances: RoutingContext; readonly judgement: IncidentContext },
+  now: WallTime,
+): Advanced {
+  const ended = [...before].flatMap(([symptom, was]) =>
+    isRelapse(was, incidents.get(symptom) ?? was, now) ? [[symptom, recovered(was, now)] as const] : [],
+  )
+  if (ended.length === 0) return settle({ incidents, groups }, before, circumstances, now)
+  const between = new Map([...before, ...ended])
+  // Other groups are left alone, because the returning incidents still inhibit what they explain.
+  const closed = settle({ incidents: between, groups }, before, circumstances, now, {
+    only: new Set(ended.map(([, { id }]) => id)),
+  })
+  const next = new Map(incidents)
+  for (const [symptom, was] of ended) {
+    const closedOne = closed.state.incidents.get(symptom) ?? was
+    next.set(symptom, relapse(closedOne, incidents.get(symptom) ?? was, judgement, now))
+  }
+  const { state, notifications } = settle({ ...closed.state, incidents: next }, between, circumstances, now)
+  return { state, notifications: [...closed.notifications, ...notifications] }
+}
+
+/** Applies an operator's change to one incident. */
+export function withIncident(
+  state: AlertState,
+  change: (incident: Incident) => Incident,
+  id: string,
+  circumstances: RoutingContext,
+  now: WallTime,
+): Advanced {
+  const changed = [...state.incidents].map(([symptom, incident]) => {
+    return [symptom, incident.id === id ? change(incident) : incident] as const
+  })
+  return settle({ incidents: new Map(changed), groups: state.groups }, state.incidents, circumstances, now)
+}
+
+/**
+ * Applies new rules. Incidents that were not reported yet are routed again, as are those of a group for which
+ * `carried` returns `undefined`. These get new dedup keys, because the old ones are being resolved, possibly
+ * at the same service.
+ */
+export function reroute(
+  state: AlertState,
+  circumstances: RoutingContext,
+  now: WallTime,
+  carried: (group: Group) => Group | undefined = (group) => group,
+): Advanced {
+  const receivers = circumstances.rules.receiver.map(({ name }) => name)
+  const groups = new Map<string, Group>()
+  const closing: string[] = []
+  for (const group of state.groups.values()) {
+    if (group.toldAt === undefined) continue
+    const kept = receivers.includes(group.receiver) ? carried(group) : undefined
+    if (kept === undefined) closing.push(group.lead)
+    else groups.set(kept.key, kept)
+  }
+  return settle({ incidents: state.incidents, groups }, new Map(), circumstances, now, { closing })
+}
+
+/** Checks all groups again, after a silence was created or ended. */
+export function recheckGroups(state: AlertState, circumstances: RoutingContext, now: WallTime): Advanced {
+  return settle(state, new Map(), circumstances, now)
+}
+
+/** Whether the evidence gives `advance` work to do without a new event. */
+export function isContradicted({ incidents }: AlertState, evidence: Evidence): boolean {
+  return contradicted(incidents, evidence).length > 0
+}
+
+/** An incident that changed without an event, as an event for `wanSignal`. */
+function eventOf({ id, kind, severity, subject, detail, labels }: Incident, now: WallTime): PlacedEvent {
+  const { site, peer } = labels
+  const places = { site: site === "" ? undefined : site, peer: peer === "" ? undefined : peer }
+  return { id: `evidence:${id}`, kind, subject, severity, detail, at: now, ...places }
+}
+
+/** When `advance` next has work to do without a new event. */
+export function nextAdvance(state: AlertState): WallTime | undefined {
+  return earliest(nextExpiry(state.incidents), ...[...state.groups.values()].map(({ lookAt }) => lookAt))
+}
+
+function kindRules({ kind }: AlertRules): Readonly<Record<string, KindRule>> {
+  return Object.fromEntries(
+    Object.entries(kind).map(([name, each]) => {
+      return [
+        name,
+        { severity: each.severity, forMs: each.for, clearMs: each.clear, plannedMs: each.planned },
+      ]
+    }),
+  )
+}
+
+/**
+ * Adds firing incidents to their groups, then checks all groups that are due or have changed. No new group
+ * gets a lead in `closing`. With `only`, no group is checked unless it has one of these incidents.
+ */
+function settle(
+  state: AlertState,
+  before: Incidents,
+  circumstances: RoutingContext,
+  now: WallTime,
+  { closing = [], only }: { readonly closing?: readonly string[]; readonly only?: ReadonlySet<string> } = {},
+): Advanced {
+  const changed = [...state.incidents].filter(([symptom, incident]) => before.get(symptom) !== incident)
+  const changedIds = new Set(changed.map(([, { id }]) => id))
+  // An incident that began or ended can change which others are suppressed, in any group.
+  const shifted = changed.some(([symptom, { phase }]) => (before.get(symptom)?.phase ?? "resolved") !== phase)
+  const byId = new Map([...state.incidents.values()].map((incident) => [incident.id, incident]))
+  const releases = releasesIn(changed, before)
+  const known = { incidents: byId, rules: circumstances.rules }
+  const freed = new Map([...state.groups].map(([key, group]) => [key, released(group, releases, known, now)]))
+  const { groups: enrolled, remarks: unrouted } = enrol(
+    { ...state, groups: freed },
+    changed,
+    byId,
+    circumstances,
+    now,
+  )
+  const groups = new Map(enrolled)
+  const notifications: Notification[] = []
+  const remarks: Remark[] = [...unrouted]
+  for (const [key, group] of enrolled) {
+    if (only !== undefined && !Object.keys(group.members).some((id) => only.has(id))) continue
+    const due = group.lookAt !== undefined && group.lookAt <= now
+    if (!due && !shifted && !Object.keys(group.members).some((id) => changedIds.has(id))) continue
+    const isTaken = (lead: string): boolean =>
+      closing.includes(lead) ||
+      [...groups.values()].some(
+        (other) => other.lead === lead && other.key !== key && isSameStep(other, group),
+      )
+    const checked = checkGroup(withFreeLead(group, isTaken), byId, circumstances, now)
+    if (checked.group === undefined) groups.delete(key)
+    else if (!sameGroup(checked.group, group))
+      for (const each of separated(checked.group)) groups.set(each.key, each)
+    if (checked.notification !== undefined) notifications.push(checked.notification)
+    remarks.push(...checked.remarks)
+  }
+  return { state: { incidents: withRemarks(state.incidents, remarks, now), groups }, notifications }
+}
+
+function releasesIn(changed: readonly (readonly [string, Incident])[], before: Incidents): Releases {
+  const pairs = changed.flatMap(([symptom, is]) => {
+    const was = before.get(symptom)
+    return was === undefined ? [] : [{ was, is }]
+  })
+  return {
+    ended: pairs.flatMap(({ was, is }) => (was.phase === "open" && is.phase !== "open" ? [was] : [])),
+    repeated: pairs.flatMap(({ was, is }) => (isMomentary(is) && is.dueAt !== was.dueAt ? [is] : [])),
+  }
+}
+
+function enrol(
+  { groups, incidents }: AlertState,
+  changed: readonly (readonly [string, Incident])[],
+  byId: ReadonlyMap<string, Incident>,
+  { rules }: RoutingContext,
+  now: WallTime,
+): { readonly groups: ReadonlyMap<string, Group>; readonly remarks: readonly Remark[] } {
+  // A group that an older version has stored may have members that it has not sent.
+  const next = new Map([...groups.values()].flatMap(separated).map((group) => [group.key, group]))
+  const remarks: Remark[] = []
+  const failing = failingReceivers(incidents.values())
+  for (const incident of toEnrol(incidents, changed, now)) {
+    const isToSend = incident.phase === "open" || (incident.phase === "clearing" && incident.isMissed)
+    if (!isToSend || !incidents.has(`${incident.kind} ${incident.subject}`)) continue
+    const routed = targetsOf(incident, rules, failing, now)
+    if (routed.kind === "no-receiver") {
+      remarks.push({ incident: incident.id, receiver: "", text: `not sent: ${routed.reason}` })
+      continue
+    }
+    for (const target of routed.targets) {
+      const own = [...next.values()].find(
+        (group) => isSameStep(group, target) && group.members[incident.id] !== undefined,
+      )
+      if (own !== undefined) {
+        const { [incident.id]: _, ...others } = own.members
+        // It was resolved and has recurred, but the others have kept its group open.
+        const isBack = own.toldAt !== undefined && (incident.openedAt ?? 0) > own.toldAt
+        if (!isBack || Object.keys(others).length === 0) continue
+        next.set(own.key, { ...own, members: others, lookAt: now })
+      }
+      const key = groupKey(target, incident, rules)
+      const joining = { key, target, incident, incidents: byId, rules, now }
+      for (const group of joined(next.get(key), joining)) next.set(group.key, group)
+    }
+  }
+  return { groups: next, remarks }
+}
+
+/**
+ * The incidents that changed. If a receiver has started failing, this includes the incidents that it probably
+ * missed, which may now be sent to other receivers.
+ */
+function toEnrol(
+  incidents: Incidents,
+  changed: readonly (readonly [string, Incident])[],
+  now: WallTime,
+): readonly Incident[] {
+  const own = changed.map(([, incident]) => incident)
+  if (!own.some(({ kind, phase }) => kind === failingKind && phase === "open")) return own
+  const missed = [...incidents.values()].filter(({ openedAt }) => now - (openedAt ?? 0) < missedMs)
+  return [...new Set([...own, ...missed])]
+}
+
+/** A failing receiver is detected after three minutes, or later if the witness itself was down. */
+const missedMs = 900_000
+
+function withRemarks(incidents: Incidents, remarks: readonly Remark[], now: WallTime): Incidents {
+  if (remarks.length === 0) return incidents
+  const about = Map.groupBy(remarks, ({ incident }) => incident)
+  return new Map(
+    [...incidents].map(([symptom, incident]) => {
+      const own = about.get(incident.id) ?? []
+      const annotated = own.reduce(
+        (each, { receiver, text }) => noted(each, text, now, receiver || undefined),
+        incident,
+      )
+      return [symptom, annotated]
+    }),
+  )
+}
+
+function isSameStep(a: Group, b: Pick<Group, "receiver" | "escalation">): boolean {
+  return a.receiver === b.receiver && a.escalation === b.escalation
+}
+
+function sameGroup(a: Group, b: Group): boolean {
+  return JSON.stringify(a) === JSON.stringify(b)
+}
+
+/** If two sites both report the other as unreachable, both are up and only their connection is down. */
+function wanSignal(incidents: Incidents, { event, cluster }: Signal): Signal | undefined {
+  const { site, peer } = event
+  if (site === undefined || peer === undefined) return undefined
+  const isFiringFrom = (from: string, to: string): Incident | undefined => {
+    const found = incidents.get(`site-unreachable site ${to} from ${from}`)
+    return found !== undefined && found.phase !== "resolved" && found.phase !== "clearing" ? found : undefined
+  }
+  const [there, back] = [isFiringFrom(site, peer), isFiringFrom(peer, site)]
+  const ends = [site, peer].toSorted()
+  const subject = ends.join(" - ")
+  const known = incidents.get(`wan-cut cluster ${subject}`)
+  const isCut = known !== undefined && (known.phase === "open" || known.phase === "pending")
+  const kind = there !== undefined && back !== undefined ? "wan-cut" : "wan-healed"
+  if ((kind === "wan-cut") === isCut) return undefined
+  const derived = newEvent(kind, event.id, {
+    subject,
+    at: event.at,
+    detail: `reported by site ${site}: ${event.detail}`.slice(0, 512),
+    cause: [there?.id, back?.id].toSorted().join("-"),
+    site: ends[0],
+    peer: ends[1],
+  })
+  return { event: derived, cluster }
+}

@@ -1,0 +1,66 @@
+/**
+ * Gives incidents that come after a group's first notification a group of their own, so that they page (SPEC
+ * A9). Pure. Of the groups with the same labels, at most one has not been notified, and only that one takes
+ * new incidents.
+ */
+import { type WallTime, wallTime } from "../../../protocol/units.ts"
+import { type Group, newGroup } from "./groups.ts"
+import { type Incident, incidentId } from "./incident.ts"
+import { type Target, timingsOf } from "./rules/routes.ts"
+import type { AlertRules } from "./rules/rules.ts"
+
+interface Joining {
+  readonly key: string
+  readonly target: Target
+  readonly incident: Incident
+  readonly incidents: ReadonlyMap<string, Incident>
+  readonly rules: AlertRules
+  readonly now: WallTime
+}
+
+/** The groups to store when an incident joins `group`, which has its key. */
+export function joined(group: Group | undefined, joining: Joining): readonly Group[] {
+  const { key, target, incident } = joining
+  if (group === undefined) return [newGroup(key, target, incident)]
+  const members: Group["members"] = { ...group.members, [incident.id]: "nothing" }
+  if (group.toldAt === undefined) return [{ ...group, members, from: sharedStart(group, joining) }]
+  const from = wallTime(Math.max(target.from, quietUntil(group, group.toldAt, joining)))
+  return separated({ ...group, members, from })
+}
+
+/** When a group that was not notified yet may send, once an incident has joined it. */
+function sharedStart({ from, lookAt, escalation }: Group, { target, now }: Joining): WallTime {
+  // Its other members are suppressed, so the new one gets its own wait.
+  if (from <= now && (lookAt === undefined || lookAt > now)) return target.from
+  // The escalation of a planned incident starts late, which must not delay that of others.
+  return escalation > 0 ? wallTime(Math.min(from, target.from)) : from
+}
+
+/** `group_interval` limits the pages of one outage. An outage that is over does not delay the next one. */
+function quietUntil({ members, route }: Group, toldAt: WallTime, { incidents, rules }: Joining): number {
+  const lasts = Object.keys(members).some((id) => incidents.get(id)?.phase === "open")
+  return lasts ? toldAt + timingsOf(route, rules).group_interval : 0
+}
+
+/** Moves the members that a notified group has not sent to the next group, which takes over the key. */
+export function separated(group: Group): readonly Group[] {
+  if (group.toldAt === undefined) return [group]
+  const entries = Object.entries(group.members)
+  const sent = entries.filter(([, reported]) => reported === "firing" || reported === "acknowledged")
+  const unsent = entries.filter((entry) => !sent.includes(entry))
+  const [[lead] = []] = unsent
+  if (lead === undefined) return [group]
+  return [
+    { ...group, key: `${group.key} ${group.lead}`, members: Object.fromEntries(sent) },
+    { ...group, lead, members: Object.fromEntries(unsent), lookAt: group.from, toldAt: undefined, repeat: 0 },
+  ]
+}
+
+/**
+ * Changes the lead of a group that was not notified yet, if its dedup key is in use. That happens when the
+ * first incident of an open group ends and recurs.
+ */
+export function withFreeLead(group: Group, isTaken: (lead: string) => boolean): Group {
+  if (group.toldAt !== undefined || !isTaken(group.lead)) return group
+  return withFreeLead({ ...group, lead: incidentId("", "group", group.lead, "") }, isTaken)
+}

@@ -1,0 +1,66 @@
+/**
+ * Checks where notifications may be sent, so that a receiver's URL cannot be used to reach internal networks
+ * through the witness (SSRF). The check runs when a receiver is stored and again before each attempt.
+ * Redirects are never followed.
+ *
+ * The hosted witness refuses EVERY literal address, because services have names, and a list of private ranges
+ * would never be complete. A Worker cannot see which address a name resolves to, but the platform's `fetch`
+ * reaches only public addresses.
+ *
+ * A deployment inside the operator's network may allow private receivers. Link-local addresses are refused
+ * even there, because cloud machines use one for their metadata service, which hands out credentials.
+ */
+import { err, ok, type Result } from "../../../protocol/result.ts"
+
+/** `public`: for the hosted witness. `private-allowed`: for a witness inside the operator's network. */
+export type TargetPolicy = "public" | "private-allowed"
+
+const privateSuffixes = ["localhost", "local", "internal", "lan", "home.arpa", "onion", "test", "invalid"]
+const portsAllowed = ["", "443", "8443"]
+/** Names and addresses of metadata services that are not link-local. */
+const metadataHosts = [
+  "metadata",
+  "metadata.google.internal",
+  "[fd00:ec2::254]",
+  "100.100.100.200",
+  "192.0.0.192",
+]
+
+/** The URL, or a message for operators that explains why it is refused. */
+export function webhookTarget(text: string, policy: TargetPolicy): Result<URL, string> {
+  if (!URL.canParse(text)) return err("not a URL; expected for example https://alerts.example.com/hook")
+  const url = new URL(text)
+  if (url.protocol !== "https:" && url.protocol !== "http:")
+    return err(`blocked: only https${policy === "public" ? " is" : " and http are"} allowed`)
+  if (url.username !== "" || url.password !== "")
+    return err(
+      "blocked: the URL contains credentials, which would appear in logs; set username and password instead",
+    )
+  // The parser writes every form of IPv4 address as four decimal numbers, and puts IPv6 addresses in
+  // brackets.
+  const host = url.hostname.replace(/(?<!\.)\.+$/, "").toLowerCase()
+  const forbidden = neverAllowed(host)
+  const reason = policy === "public" ? notPublic(host, url) : forbidden
+  if (reason === undefined) return ok(url)
+  return err(`blocked: ${reason}${forbidden === undefined ? allowedByOption : ""}`)
+}
+
+const allowedByOption = "; a witness of your own accepts this with --allow-private-receivers"
+
+function notPublic(host: string, { protocol, port }: URL): string | undefined {
+  if (protocol !== "https:") return "only https is allowed"
+  if (!portsAllowed.includes(port)) return `port ${port} is not 443 or 8443`
+  if (host.startsWith("[") || /^[0-9.]+$/.test(host))
+    return `${host} is an IP address, but a host name is required`
+  if (!host.includes(".")) return `${host} has no domain`
+  const suffix = privateSuffixes.find((each) => host.endsWith(`.${each}`))
+  return suffix === undefined ? undefined : `.${suffix} names are not public`
+}
+
+function neverAllowed(host: string): string | undefined {
+  if (host === "") return "the URL has no host"
+  if (metadataHosts.includes(host)) return `${host} is a metadata service`
+  // 169.254.0.0/16 itself, mapped to IPv6 (::ffff:a9fe:...) and translated (64:ff9b::a9fe:...); fe80::/10.
+  const isLinkLocal = /^169\.254\.|^\[(::ffff:|64:ff9b::|::)a9fe:|^\[fe[89ab][0-9a-f]:/.test(host)
+  return isLinkLocal ? `${host} is link-local, like cloud metadata services` : undefined
+}
