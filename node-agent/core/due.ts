@@ -5,7 +5,7 @@
 
 import type { Instant } from "../../protocol/units.ts"
 import { configurationDue } from "./configuration/index.ts"
-import { expireVotesChanged } from "./configuration/removals/removed-voters.ts"
+import { expireVotesChanged } from "./configuration/removed-voters.ts"
 import { coordinate, nextCoordination } from "./coordinator.ts"
 import { nextForceWork, tickForce } from "./force/notices.ts"
 import { nextPingWork, tickPings } from "./link/pings.ts"

@@ -1,6 +1,5 @@
 /** The sections of `npm run bench`. */
 import { clients } from "./clients.ts"
-import { writes } from "./disks/writes.ts"
 import { bursts } from "./failover/bursts.ts"
 import { controlKill } from "./failover/control-kill.ts"
 import { pairBursts } from "./failover/pair-bursts.ts"
@@ -19,6 +18,7 @@ import { status } from "./status.ts"
 import { switchover } from "./switchover.ts"
 import { alertsSection } from "./witness/alerts.ts"
 import { witnessLoad } from "./witness/load.ts"
+import { writes } from "./writes.ts"
 
 /** What runs if no section is named. */
 export const headline: readonly Section[] = [

@@ -1,6 +1,6 @@
 /** What must hold beside a forced quorum, and the exceptions that SPEC FQ11 states. */
 
-import { epochLeap } from "../../node-agent/core/quorum/force/rules.ts"
+import { epochLeap } from "../../node-agent/core/quorum/force-rules.ts"
 import type { Machine, Model } from "./model.ts"
 
 /** In ms from the first contact: a hello and a notice. The ring lease comes on top. */

@@ -4,7 +4,7 @@
  *
  * This file has no rule of its own: the core evaluates this node's state as it would be after the stop.
  */
-import { isOver, stoppedOn } from "../../core/configuration/removals/removed-services.ts"
+import { isOver, stoppedOn } from "../../core/configuration/removed-services.ts"
 import type { NodeState } from "../../core/state.ts"
 import type { UnprovedStop } from "../messages.ts"
 

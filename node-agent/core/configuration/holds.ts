@@ -17,7 +17,7 @@ import type { Message } from "../replicated/messages.ts"
 import { order, ringVersion } from "../ring/token.ts"
 import type { CommandResult } from "../step/effects.ts"
 import { refused } from "../step/effects.ts"
-import { isOver, stoppedOn } from "./removals/removed-services.ts"
+import { isOver, stoppedOn } from "./removed-services.ts"
 import type { ChangeState, ChangeStep } from "./state.ts"
 
 /** Older members would ignore a hold, and an older coordinator would start the service again. */

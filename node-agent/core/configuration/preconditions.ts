@@ -21,14 +21,14 @@ import { refusalOfHold, takesHolds } from "./holds.ts"
 import { refusalOfLength, refusalOfLinks } from "./links.ts"
 import { refusalOfWitness } from "./lost-witness.ts"
 import { refusalOfPartition, refusalOfSites, standingBy } from "./other-sites.ts"
-import { refusalOfTransfer } from "./removals/released.ts"
+import { refusalOfTransfer } from "./released.ts"
 import {
   bringsBackOtherwise,
   isConfirmedFor,
   isOver,
   refusalOfDroppedOwner,
   refusalOfOldOwners,
-} from "./removals/removed-services.ts"
+} from "./removed-services.ts"
 import { timingsDiffer } from "./spread.ts"
 import type { ChangeState, Prepared } from "./state.ts"
 

@@ -18,7 +18,7 @@ import { refusalOfRenewed, votesEnded } from "./destroyed.ts"
 import { isHeld, refusalOfHold, releaseHolds, stopTimeout } from "./holds.ts"
 import { isStoppedByOperator, refusalOf, replacedHere } from "./preconditions.ts"
 import { waitsFor } from "./progress.ts"
-import { isOver } from "./removals/removed-services.ts"
+import { isOver } from "./removed-services.ts"
 import type { ChangeRequest, ChangeState, ChangeStep } from "./state.ts"
 
 /** Longest time that an operator waits. Two rotations, two writes and a post take less. */

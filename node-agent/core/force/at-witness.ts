@@ -5,7 +5,7 @@
 
 import { elapsed, type Instant, instant, millis } from "../../../protocol/units.ts"
 import type { Reply, Summary } from "../../../protocol/witness/summaries.ts"
-import { isForced, yieldsQuorumLease } from "../quorum/force/rules.ts"
+import { isForced, yieldsQuorumLease } from "../quorum/force-rules.ts"
 import { beginAct, isDriving } from "../quorum/view.ts"
 import { noteForcedBy, postSoon } from "../quorum/witness-state.ts"
 import { enterGather } from "../ring/membership.ts"

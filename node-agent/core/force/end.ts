@@ -1,14 +1,14 @@
 /** A force is completed as soon as the ordinary votes give the site all rights that it uses (SPEC FQ9). */
 
 import { viewStanding, winsTicket } from "../../../protocol/configuration/votes.ts"
-import { decidesAlone } from "../quorum/force/rules.ts"
+import { decidesAlone } from "../quorum/force-rules.ts"
 import { hasQuorum, votedQuorumUntil } from "../quorum/rights.ts"
 import { beginAct, isDriving, updateView } from "../quorum/view.ts"
 import { postSoon } from "../quorum/witness-state.ts"
 import { order } from "../ring/token.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
-import { forgetHeld } from "../step/force/held.ts"
-import type { ForceOutcome } from "../step/force/state.ts"
+import { forgetHeld } from "../step/force-changes.ts"
+import type { ForceOutcome } from "../step/force-state.ts"
 import { report } from "../step/notices.ts"
 import { persist } from "../step/step.ts"
 import { isHeard } from "../ticket/in-sync-sites.ts"

@@ -3,7 +3,7 @@
 import { epoch } from "../../../protocol/units.ts"
 import { learnMark } from "../quorum/high-water.ts"
 import type { DurableState } from "../step/durable.ts"
-import { isForcedSet } from "../step/force/state.ts"
+import { isForcedSet } from "../step/force-state.ts"
 import { report } from "../step/notices.ts"
 import type { InSyncSet } from "../step/replica.ts"
 import { persist, type Step } from "../step/step.ts"

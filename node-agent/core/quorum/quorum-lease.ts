@@ -9,7 +9,7 @@ import { type LeaseAnswer, type LeaseClaim, quorumLease } from "../../../protoco
 import { enterGather } from "../ring/membership.ts"
 import { order } from "../ring/token.ts"
 import { log, markWrite, persist } from "../step/step.ts"
-import { isColdHalf, leapedEpoch, mayBeForcedElsewhere, yieldsQuorumLease } from "./force/rules.ts"
+import { isColdHalf, leapedEpoch, mayBeForcedElsewhere, yieldsQuorumLease } from "./force-rules.ts"
 import { admitMemo, noteStoredMemo } from "./memo.ts"
 import { hasQuorum } from "./rights.ts"
 import type { QuorumState, QuorumStep, View } from "./state.ts"

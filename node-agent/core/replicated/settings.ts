@@ -3,7 +3,7 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import type { OperatorCommand } from "../step/events.ts"
-import { type Order, type OrderStamp, ordersOf } from "../step/orders/list.ts"
+import { type Order, type OrderStamp, ordersOf } from "../step/order-list.ts"
 import type { StepState } from "../step/state.ts"
 import type { OrderedState, ServiceRecord } from "./state.ts"
 

@@ -2,7 +2,7 @@
 
 import { never } from "../../../protocol/assert.ts"
 import { takeNothing } from "../configuration/agreed-file.ts"
-import { noteOldStops } from "../configuration/removals/released.ts"
+import { noteOldStops } from "../configuration/released.ts"
 import { type Due, noWakeUp } from "../step/due.ts"
 import type { NodeEvent } from "../step/events.ts"
 import { report } from "../step/notices.ts"

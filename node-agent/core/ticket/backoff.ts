@@ -3,7 +3,7 @@
  * a long one ends as soon as the witness's vote is needed.
  */
 import { after, elapsed, type Instant, instant, millis } from "../../../protocol/units.ts"
-import { forcedPostInterval, isForced } from "../quorum/force/rules.ts"
+import { forcedPostInterval, isForced } from "../quorum/force-rules.ts"
 import { failuresMax, urgentPause } from "../quorum/posts.ts"
 import { hasQuorum } from "../quorum/rights.ts"
 import { createRandom, draw } from "../step/random.ts"

@@ -3,7 +3,7 @@
 import { parseJson } from "../../../protocol/json.ts"
 import type { Instant, Ticket } from "../../../protocol/units.ts"
 import { type LeaseSummary, ticketLease } from "../../../protocol/witness/lease.ts"
-import { isForced } from "../quorum/force/rules.ts"
+import { isForced } from "../quorum/force-rules.ts"
 import { withSets } from "../replicated/in-sync.ts"
 import { asciiJson } from "../step/json.ts"
 import type { InSyncSet } from "../step/replica.ts"

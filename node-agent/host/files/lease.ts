@@ -37,7 +37,7 @@ import {
 import { monotonicNow, nanosecondsOf } from "../kernel/clock.ts"
 import type { Native } from "../kernel/native.ts"
 import { readOptional } from "../kernel/optional-files.ts"
-import { type LeaseLines, RecycledFile } from "./leases/recycled-file.ts"
+import { type LeaseLines, RecycledFile } from "./recycled-file.ts"
 import { removeQuietly, replaceFile, replaceFileNow } from "./replace.ts"
 
 export interface Lease {

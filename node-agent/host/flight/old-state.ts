@@ -12,7 +12,7 @@ import { startRotation } from "../../core/link/rotation.ts"
 import { causeOf } from "../../core/replicated/cause.ts"
 import { logged } from "../../core/replicated/messages.ts"
 import type { NodeState } from "../../core/state.ts"
-import { startOrders } from "../../core/step/orders/state.ts"
+import { startOrders } from "../../core/step/order-state.ts"
 
 type Fields = Record<string, unknown>
 

@@ -2,7 +2,7 @@
 
 import type { Instant, NodeId, WallTime } from "../../../protocol/units.ts"
 import { refusalOf, silentNodes } from "../../core/force/command.ts"
-import { isForced } from "../../core/quorum/force/rules.ts"
+import { isForced } from "../../core/quorum/force-rules.ts"
 import type { ServiceState } from "../../core/service/state.ts"
 import { nameOf } from "../../core/step/step.ts"
 import { isPresentElsewhere } from "../../core/ticket/in-sync-sites.ts"

@@ -3,7 +3,7 @@
 import { nodeId } from "../../../protocol/units.ts"
 import { isObsolete, standingOrders } from "../../core/replicated/settings.ts"
 import type { ServiceState } from "../../core/service/state.ts"
-import type { Order } from "../../core/step/orders/list.ts"
+import type { Order } from "../../core/step/order-list.ts"
 import { nameOf } from "../../core/step/step.ts"
 
 export interface OrderStatus {

@@ -58,7 +58,7 @@ import { type ReplicationStatus, replicationStatus } from "../../core/service/re
 import { findingsOf, type ServiceFinding } from "../../core/service/strays/findings.ts"
 import type { NodeState } from "../../core/state.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
-import { hasUnreadOrders } from "../../core/step/orders/state.ts"
+import { hasUnreadOrders } from "../../core/step/order-state.ts"
 import type { WitnessPath } from "../../core/step/standby.ts"
 import type { StartHold } from "../../core/step/start-hold.ts"
 import { nameOf } from "../../core/step/step.ts"

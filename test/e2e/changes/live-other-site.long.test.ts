@@ -1,5 +1,5 @@
 // Live changes at the site that does not run the service. More cases are in
-// `test/simulation/live-changes/live-other-site.test.ts`.
+// `test/simulation/configuration/live-other-site.test.ts`.
 
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"

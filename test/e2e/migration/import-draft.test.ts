@@ -5,7 +5,7 @@ import { dirname, join } from "node:path"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
-import { instance, sample, spellings } from "../../support/import/keepalived-files.ts"
+import { instance, sample, spellings } from "../../support/migration/keepalived-files.ts"
 import { PageMachines } from "../../support/pages/machines.ts"
 
 const nodes = ["a1", "a2"] as const

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
-import { instance } from "../../support/import/keepalived-files.ts"
+import { instance } from "../../support/migration/keepalived-files.ts"
 import { PageMachines } from "../../support/pages/machines.ts"
 
 const nodes = ["a1", "a2", "a3"] as const

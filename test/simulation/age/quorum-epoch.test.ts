@@ -1,6 +1,6 @@
 /** A quorum epoch that has grown beyond the leap of a force is no sign of one (SPEC FQ3, FQ8). */
 import { expect, test } from "vitest"
-import { epochLeap } from "../../../node-agent/core/quorum/force/rules.ts"
+import { epochLeap } from "../../../node-agent/core/quorum/force-rules.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import { acceptLoss, isActive, ledger, setAt, settled, started } from "../replicas/setup.ts"
 import { statusAt } from "../world/status.ts"

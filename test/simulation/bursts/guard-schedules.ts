@@ -2,7 +2,7 @@
  * Guards whose absence would take several rare faults at once to show as a split brain, and rules that only save time.
  * These schedules look at the coordinator's state, and some put it into the dangerous one directly.
  */
-import { isGivenBack } from "../../../node-agent/core/ticket/witness-vote/giving-back.ts"
+import { isGivenBack } from "../../../node-agent/core/ticket/giving-back.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { instant, millis, serviceName, ticketName } from "../../../protocol/units.ts"
 import { restTtl } from "../../../protocol/witness/lease.ts"

@@ -5,8 +5,8 @@ import type { ScheduleName } from "../schedules.ts"
 
 const arbiter = "worker/portable/arbiter/arbiter.ts"
 const rules = "worker/portable/arbiter/lease-rules.ts"
-const brief = "node-agent/core/ticket/witness-vote/brief.ts"
-const givingBack = "node-agent/core/ticket/witness-vote/giving-back.ts"
+const brief = "node-agent/core/ticket/brief-votes.ts"
+const givingBack = "node-agent/core/ticket/giving-back.ts"
 
 export const withoutGuard = {
   sameSite: [patch(rules, "holder.site === claim.site && isCurrent", "isCurrent")],
@@ -70,7 +70,7 @@ export const withoutGuard = {
   markReported: [patch("node-agent/core/recovery/install.ts", "each.votesChanged === true", "false")],
   markLasts: [
     patch(
-      "node-agent/core/configuration/removals/removed-voters.ts",
+      "node-agent/core/configuration/removed-voters.ts",
       "node.leaseStretched + longestLease(node)",
       "node.leaseStretched",
     ),

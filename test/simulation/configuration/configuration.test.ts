@@ -1,7 +1,7 @@
 /** Live changes of the configuration (SPEC LC), as fixed scenarios; seeded faults around them are in `chaos`. */
 
 import { describe, expect, test } from "vitest"
-import { coldWait } from "../../../node-agent/core/quorum/force/rules.ts"
+import { coldWait } from "../../../node-agent/core/quorum/force-rules.ts"
 import { markOf } from "../../../node-agent/core/ring/marks.ts"
 import { setPeer } from "../../../node-agent/core/ring/peers.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"

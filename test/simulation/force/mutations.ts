@@ -17,7 +17,7 @@ function without(
   }
 }
 
-const rules = "quorum/force/rules.ts"
+const rules = "quorum/force-rules.ts"
 const notices = "force/notices.ts"
 const database = "loss-accepted"
 
@@ -30,7 +30,7 @@ export const forceMutations: readonly Mutation[] = [
   without(
     "force-leaks",
     "[FQ4] only notices pass until a named node yields",
-    ["step/force/held.ts", "id !== node.self.id", "false"],
+    ["step/force-changes.ts", "id !== node.self.id", "false"],
     { shape: "two sites", reach: "all", isFalse: true, database },
   ),
   without(

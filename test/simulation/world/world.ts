@@ -7,7 +7,7 @@
 import type { NodeState } from "../../../node-agent/core/state.ts"
 import type { CommandResult, NodeEffect } from "../../../node-agent/core/step/effects.ts"
 import type { NodeEvent, OperatorCommand } from "../../../node-agent/core/step/events.ts"
-import { updateOrders } from "../../../node-agent/core/step/orders/state.ts"
+import { updateOrders } from "../../../node-agent/core/step/order-state.ts"
 import { newestSet } from "../../../node-agent/core/ticket/in-sync-sites.ts"
 import { type Host, wallClock } from "../../../node-agent/simulation/machine.ts"
 import type { SimulatorOptions } from "../../../node-agent/simulation/options.ts"

@@ -37,7 +37,7 @@ const topLevel = [
 const sourceLinesMax = 500
 
 /** A folder with more files than this, not counting those in subfolders, needs to be split. */
-const looseFilesMax = 20
+const looseFilesMax = 40
 
 /** Trees whose code keeps to `looseFilesMax`. Data, such as the scripts of scenarios, does not count. */
 const smallFolders = ["protocol/", "node-agent/", "worker/", "test/"]

@@ -12,7 +12,7 @@ const exceptions = [
   ...inFolder("node-agent/cli", "command-line/system-errors", "doctor/checks/interfaces", "explain/messages"),
   ...inFolder("node-agent/cli", "import/pacemaker/xml", "qnetd/running"),
   ...inFolder("node-agent/resources", "dns/name-server", "postgresql/server", "postgresql/standby/rewinding"),
-  ...inFolder("node-agent", "control/health-sampler", "verdict/advice/path-advice"),
+  ...inFolder("node-agent", "control/health-sampler", "status/verdict/advice/path-advice"),
   ...inFolder("worker", "alerts/receivers/pagerduty", "alerts/receivers/telegram", "common/quota-error"),
   "protocol/configuration/toml/advice.ts",
   "node-agent/resources/postgresql/standby/timelines.ts",

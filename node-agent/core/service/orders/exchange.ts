@@ -14,14 +14,14 @@ import { ringVersion } from "../../ring/token.ts"
 import { keeping } from "../../step/derived.ts"
 import { asciiJson } from "../../step/json.ts"
 import { report } from "../../step/notices.ts"
-import { newestOrders, type Order, ordersDigest, ordersOf } from "../../step/orders/list.ts"
+import { newestOrders, type Order, ordersDigest, ordersOf } from "../../step/order-list.ts"
 import {
   hasUnreadOrders,
   type OrdersSummary,
   type PeerOrders,
   updateOrders,
   withoutUnstored,
-} from "../../step/orders/state.ts"
+} from "../../step/order-state.ts"
 import { log, nameOf, withEntry, withoutEntry } from "../../step/step.ts"
 import { isCoordinator } from "../../ticket/reports/sites.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"

@@ -22,8 +22,8 @@ import {
   orderKey,
   ordersDigest,
   ordersOf,
-} from "../../step/orders/list.ts"
-import { updateOrders, withoutUnstored } from "../../step/orders/state.ts"
+} from "../../step/order-list.ts"
+import { updateOrders, withoutUnstored } from "../../step/order-state.ts"
 import { persist } from "../../step/step.ts"
 import { isCoordinator } from "../../ticket/reports/sites.ts"
 import type { RemoteSite } from "../../ticket/state.ts"

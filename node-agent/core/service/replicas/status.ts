@@ -4,7 +4,7 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import { ticketMajority } from "../../../../protocol/configuration/votes.ts"
 import type { Instant, NodeId, SiteId } from "../../../../protocol/units.ts"
 import { sharesMarks } from "../../../../protocol/version.ts"
-import { epochLeap } from "../../quorum/force/rules.ts"
+import { epochLeap } from "../../quorum/force-rules.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import { ringVersion } from "../../ring/token.ts"
 import type { HighWaterMark, InSyncSet, InstanceNote, PrimaryReport } from "../../step/replica.ts"

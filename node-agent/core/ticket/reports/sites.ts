@@ -12,7 +12,7 @@ import {
   type Ticket,
 } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
-import { isForced } from "../../quorum/force/rules.ts"
+import { isForced } from "../../quorum/force-rules.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
 import { beginAct } from "../../quorum/view.ts"
 import { order } from "../../ring/token.ts"

@@ -3,7 +3,7 @@ import { join } from "node:path"
 import { expect, it, vi } from "vitest"
 import { loadCommand } from "../../../../node-agent/cli/commands.ts"
 import { loadConfigFile } from "../../../../node-agent/host/files/toml-file.ts"
-import { instance } from "../../../support/import/keepalived-files.ts"
+import { instance } from "../../../support/migration/keepalived-files.ts"
 import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const links = ["--link", "a=10.0.0.1", "--link", "b=10.0.0.2"]

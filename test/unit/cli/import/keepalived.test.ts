@@ -10,7 +10,7 @@ import { readInput } from "../../../../node-agent/cli/input.ts"
 import { plainOfText, readEditedText } from "../../../../node-agent/host/files/toml-file.ts"
 import { CommandFailure } from "../../../../node-agent/host/output.ts"
 import { wrappedProblems } from "../../../../node-agent/resources/command/wrapped.ts"
-import { instance, sample, spellings } from "../../../support/import/keepalived-files.ts"
+import { instance, sample, spellings } from "../../../support/migration/keepalived-files.ts"
 import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const links = new Map([

@@ -3,33 +3,26 @@
  * them in its durable record, with the nodes that may still hold them, and asks those nodes until none is
  * left. Until then it proposes no change that gives one of them to another service.
  */
-import { removedNodes } from "../../../../protocol/configuration/change/change.ts"
+import { removedNodes } from "../../../protocol/configuration/change/change.ts"
 import {
   areRivals,
   gainedBy,
   type Holding,
   overlap,
   releasedBy,
-} from "../../../../protocol/configuration/change/holdings.ts"
-import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
-import {
-  after,
-  earliest,
-  type Instant,
-  millis,
-  type NodeId,
-  type SiteId,
-} from "../../../../protocol/units.ts"
-import { reportsOldStops } from "../../../../protocol/version.ts"
-import { versionWith } from "../../link/session.ts"
-import { sendSiteMessage } from "../../link/site-messages.ts"
-import type { Release } from "../../step/durable.ts"
-import { type CommandResult, refused } from "../../step/effects.ts"
-import { unknownReleases } from "../../step/start.ts"
-import { holdsTicket, ticketUntil } from "../../ticket/votes.ts"
-import { hasConfiguration } from "../other-sites.ts"
-import type { ChangeState, ChangeStep } from "../state.ts"
+} from "../../../protocol/configuration/change/holdings.ts"
+import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import { after, earliest, type Instant, millis, type NodeId, type SiteId } from "../../../protocol/units.ts"
+import { reportsOldStops } from "../../../protocol/version.ts"
+import { versionWith } from "../link/session.ts"
+import { sendSiteMessage } from "../link/site-messages.ts"
+import type { Release } from "../step/durable.ts"
+import { type CommandResult, refused } from "../step/effects.ts"
+import { unknownReleases } from "../step/start.ts"
+import { holdsTicket, ticketUntil } from "../ticket/votes.ts"
+import { hasConfiguration } from "./other-sites.ts"
 import { isOver } from "./removed-services.ts"
+import type { ChangeState, ChangeStep } from "./state.ts"
 
 type Moment = Pick<ChangeStep, "node" | "now">
 

@@ -1,8 +1,8 @@
 /** What a node knows about the standing orders of its peers and the witness (SPEC OR3, OR4). */
 
-import type { Instant, NodeId } from "../../../../protocol/units.ts"
-import type { StepState } from "../state.ts"
-import { type Order, ordersDigest } from "./list.ts"
+import type { Instant, NodeId } from "../../../protocol/units.ts"
+import { type Order, ordersDigest } from "./order-list.ts"
+import type { StepState } from "./state.ts"
 
 /** What a node says about its own orders. */
 export interface OrdersSummary {

@@ -3,22 +3,22 @@
  * take them over on their old terms. They may therefore return with different terms only when all sites have
  * the removal, and no offline node can still be running them.
  */
-import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import {
   earliest,
   type Instant,
   type NodeId,
   type ServiceName,
   type SiteId,
-} from "../../../../protocol/units.ts"
-import { isStoppedEverywhere } from "../../replicated/apply.ts"
-import { isConfirmedOff } from "../../replicated/confirmations.ts"
-import type { CommandResult } from "../../step/effects.ts"
-import { refused } from "../../step/effects.ts"
-import { differing, mergedTerms, type ServiceTerms, termsIn } from "../../step/service-terms.ts"
-import { needsTicket, ticketUntil } from "../../ticket/votes.ts"
-import { siteWithout } from "../other-sites.ts"
-import type { ChangeState } from "../state.ts"
+} from "../../../protocol/units.ts"
+import { isStoppedEverywhere } from "../replicated/apply.ts"
+import { isConfirmedOff } from "../replicated/confirmations.ts"
+import type { CommandResult } from "../step/effects.ts"
+import { refused } from "../step/effects.ts"
+import { differing, mergedTerms, type ServiceTerms, termsIn } from "../step/service-terms.ts"
+import { needsTicket, ticketUntil } from "../ticket/votes.ts"
+import { siteWithout } from "./other-sites.ts"
+import type { ChangeState } from "./state.ts"
 
 /** The terms that some node may still use once this node has `next`, which may be its current one. */
 export function removedTermsWith(node: ChangeState, next: ClusterConfig): readonly ServiceTerms[] {

@@ -5,7 +5,7 @@ import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { postmasterOf } from "../../support/postgresql/machines.ts"
-import { ask, limit, otherSite, useDatabaseSites } from "./database-sites.ts"
+import { ask, limit, otherSite, useDatabaseSites } from "../databases/database-sites.ts"
 
 const timeout = 300_000
 

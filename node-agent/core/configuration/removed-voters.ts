@@ -1,10 +1,10 @@
 /** The mark that keeps a site from giving the witness's vote back after its votes changed (SPEC M14). */
 
-import { elapsed } from "../../../../protocol/units.ts"
-import { longestLease } from "../../quorum/pin.ts"
-import { hasQuorum } from "../../quorum/rights.ts"
-import { persist } from "../../step/step.ts"
-import type { ChangeStep } from "../state.ts"
+import { elapsed } from "../../../protocol/units.ts"
+import { longestLease } from "../quorum/pin.ts"
+import { hasQuorum } from "../quorum/rights.ts"
+import { persist } from "../step/step.ts"
+import type { ChangeStep } from "./state.ts"
 
 /** The site may have dropped a node that still runs and has the vote (SPEC M14.6). */
 export function noteVotesChanged(step: ChangeStep): void {

@@ -1,8 +1,8 @@
 // The primary's site and the witness lose power, and an operator forces the other site.
 
 import { expect, it } from "vitest"
+import { ask, limit, useDatabaseSites } from "../databases/database-sites.ts"
 import { startCommand } from "../rehearse/operator.ts"
-import { ask, limit, useDatabaseSites } from "./database-sites.ts"
 
 const sites = useDatabaseSites("2x1")
 

@@ -3,20 +3,20 @@
  * Otherwise the next site would have to wait for a vote that no node needs.
  */
 
-import { after, elapsed, millis, type NodeId, type Ticket } from "../../../../protocol/units.ts"
-import { givesVotesBack } from "../../../../protocol/version.ts"
-import { type LeaseTag, restTtl, sameTag, ticketLease } from "../../../../protocol/witness/lease.ts"
-import { beginAct, endAct } from "../../quorum/view.ts"
-import { postSoon } from "../../quorum/witness-state.ts"
-import { haveSameConfiguration } from "../../ring/marks.ts"
-import { order, ringVersion } from "../../ring/token.ts"
-import { withEntry } from "../../step/step.ts"
-import { updateTicket } from "../site-vote.ts"
-import type { TicketState, TicketsState, TicketsStep } from "../state.ts"
-import { needsMemo } from "../ticket-memo.ts"
-import { witnessVoter } from "../votes.ts"
-import { needsWitness, votesDelay } from "../waking.ts"
-import { isNeedLasting } from "./brief.ts"
+import { after, elapsed, millis, type NodeId, type Ticket } from "../../../protocol/units.ts"
+import { givesVotesBack } from "../../../protocol/version.ts"
+import { type LeaseTag, restTtl, sameTag, ticketLease } from "../../../protocol/witness/lease.ts"
+import { beginAct, endAct } from "../quorum/view.ts"
+import { postSoon } from "../quorum/witness-state.ts"
+import { haveSameConfiguration } from "../ring/marks.ts"
+import { order, ringVersion } from "../ring/token.ts"
+import { withEntry } from "../step/step.ts"
+import { isNeedLasting } from "./brief-votes.ts"
+import { updateTicket } from "./site-vote.ts"
+import type { TicketState, TicketsState, TicketsStep } from "./state.ts"
+import { needsMemo } from "./ticket-memo.ts"
+import { witnessVoter } from "./votes.ts"
+import { needsWitness, votesDelay } from "./waking.ts"
 
 /** Posting intervals between two orders. Each costs two posts, so a WAN that flaps must not set the pace. */
 const restEvery = 5

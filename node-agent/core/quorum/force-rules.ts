@@ -1,7 +1,7 @@
 /** How a forced quorum, or the possibility of one elsewhere, changes the votes of a membership (SPEC FQ). */
 
-import { after, type Epoch, type Instant, millis, type Ticket } from "../../../../protocol/units.ts"
-import type { QuorumState } from "../state.ts"
+import { after, type Epoch, type Instant, millis, type Ticket } from "../../../protocol/units.ts"
+import type { QuorumState } from "./state.ts"
 
 /** A force raises epochs by this much, above all that the absent nodes may have reached (SPEC FQ3). */
 export const epochLeap = 1024

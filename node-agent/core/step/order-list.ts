@@ -3,8 +3,8 @@
  * cluster in its record. The highest number wins for each subject, so orders may arrive late, twice or in any
  * sequence.
  */
-import type { SiteId, WallTime } from "../../../../protocol/units.ts"
-import type { StepState } from "../state.ts"
+import type { SiteId, WallTime } from "../../../protocol/units.ts"
+import type { StepState } from "./state.ts"
 
 export interface Order extends OrderStamp {
   readonly kind: "wanted" | "mode" | "maintenance" | "preferred" | "standby"

@@ -4,8 +4,8 @@ import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it } from "vitest"
 import { fetchConfigurationText } from "../../../node-agent/cli/agent-client.ts"
+import { ask, useDatabaseSites } from "../databases/database-sites.ts"
 import { startCommand } from "../rehearse/operator.ts"
-import { ask, useDatabaseSites } from "./database-sites.ts"
 
 const sites = useDatabaseSites("2x1")
 

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs"
 import { expect, it } from "vitest"
-import { ask, otherSite, useDatabaseSites } from "./database-sites.ts"
+import { ask, otherSite, useDatabaseSites } from "../databases/database-sites.ts"
 
 const sites = useDatabaseSites("2x1")
 

@@ -1,7 +1,7 @@
 /** What a node knows of a forced quorum (SPEC FQ). `core/force/` changes it, and all layers read it. */
 
-import type { Epoch, Instant, NodeId, SiteId, WallTime } from "../../../../protocol/units.ts"
-import type { InSyncSet } from "../replica.ts"
+import type { Epoch, Instant, NodeId, SiteId, WallTime } from "../../../protocol/units.ts"
+import type { InSyncSet } from "./replica.ts"
 
 /** An operator's assertion, as nodes tell it to each other. */
 export interface Force {

@@ -3,13 +3,13 @@
  * TTL that a successor can wait out quickly. A lasting need gets the full TTL, which outlasts an outage of
  * the witness and takes fewer posts.
  */
-import { briefTtl } from "../../../../protocol/configuration/checks/timings.ts"
-import { elapsed, type Instant, type Millis, millis, type Ticket } from "../../../../protocol/units.ts"
-import { type LeaseClaim, restTtl, ticketLease } from "../../../../protocol/witness/lease.ts"
-import { waitedOut } from "../../quorum/watch.ts"
-import { coordinatorUplink, noteNeed } from "../../quorum/witness-state.ts"
-import type { TicketsState, TicketsStep } from "../state.ts"
-import { witnessVoter } from "../votes.ts"
+import { briefTtl } from "../../../protocol/configuration/checks/timings.ts"
+import { elapsed, type Instant, type Millis, millis, type Ticket } from "../../../protocol/units.ts"
+import { type LeaseClaim, restTtl, ticketLease } from "../../../protocol/witness/lease.ts"
+import { waitedOut } from "../quorum/watch.ts"
+import { coordinatorUplink, noteNeed } from "../quorum/witness-state.ts"
+import type { TicketsState, TicketsStep } from "./state.ts"
+import { witnessVoter } from "./votes.ts"
 
 /** The claims of a post that is being sent. Also records the need that they show. */
 export function withBriefTtl(

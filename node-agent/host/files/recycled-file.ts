@@ -11,9 +11,9 @@
  */
 import { closeSync, openSync, rmSync, writeSync } from "node:fs"
 import { basename, dirname, join } from "node:path"
-import { attempt } from "../../../../protocol/result.ts"
-import type { Native, NativeFunction } from "../../kernel/native.ts"
-import { removeQuietly } from "../replace.ts"
+import { attempt } from "../../../protocol/result.ts"
+import type { Native, NativeFunction } from "../kernel/native.ts"
+import { removeQuietly } from "./replace.ts"
 
 /** The two lines of a lease file. */
 export interface LeaseLines {

@@ -1,9 +1,9 @@
 /** Changes to what a node knows of a forced quorum. */
 
-import { type Instant, instant, type Millis } from "../../../../protocol/units.ts"
-import type { StepState } from "../state.ts"
-import { log, persist, type Step } from "../step.ts"
-import type { Force, HeldForce } from "./state.ts"
+import { type Instant, instant, type Millis } from "../../../protocol/units.ts"
+import type { Force, HeldForce } from "./force-state.ts"
+import type { StepState } from "./state.ts"
+import { log, persist, type Step } from "./step.ts"
 
 /** Begins to obey a force. At the forced site, the record keeps what is needed to undo it (SPEC FQ8). */
 export function hold(step: Step, force: Force, since: Instant): void {
