@@ -5,7 +5,7 @@
 
 import { inflateSync } from "node:zlib"
 import { isUnknownQuestion } from "../../protocol/released-texts.ts"
-import type { StatusAnswer } from "../control/api/local-api.ts"
+import type { StatusAnswer } from "../status/report/answer.ts"
 import { pollUntil } from "../host/kernel/waiting/poll.ts"
 import { ignoreFailure, succeeded, warn } from "../host/output.ts"
 import {

@@ -5,18 +5,20 @@
  * Both run the same program, so an unreadable line means that the other side is broken, and the connection is
  * closed. Instants are readings of CLOCK_MONOTONIC, which both processes can read.
  */
+import type { UnprovedStop } from "../status/report/answer.ts"
+import type { HostStatus } from "../status/report/host-status.ts"
 import type { ClusterConfig, UdpAddress } from "../../protocol/configuration/cluster.ts"
 import type { AdjustedInstant, Instant, NodeId, WallTime } from "../../protocol/units.ts"
 import type { CommandResult, LogFields, LogLevel } from "../core/step/effects.ts"
 import type { NodeEvent, OperatorCommand } from "../core/step/events.ts"
-import type { ForeignSender } from "../host/datagrams/sources.ts"
-import type { SocketReport } from "../host/datagrams/udp.ts"
+import type { ForeignSender } from "../status/report/host-status.ts"
+import type { SocketReport } from "../status/report/host-status.ts"
 import type { Discoverable } from "../host/joining/discovery/messages.ts"
 import type { HostEffect } from "../host/kernel/clock.ts"
-import type { GateState } from "../host/kernel/gate/gate.ts"
-import type { RealtimeItem } from "../host/kernel/realtime.ts"
-import type { WatchdogReport } from "../host/kernel/watchdog.ts"
-import type { SpareLinkReport } from "../host/spares/spare-links.ts"
+import type { GateState } from "../status/report/host-status.ts"
+import type { RealtimeItem } from "../status/report/host-status.ts"
+import type { WatchdogReport } from "../status/report/host-status.ts"
+import type { SpareLinkReport } from "../status/report/host-status.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 
 /** The first message to the control process. */
@@ -110,54 +112,7 @@ export interface LogLine {
   readonly fields: LogFields
 }
 
-/** The real-time process's report about itself, in addition to the node's status. */
-export interface HostStatus {
-  readonly pid: number
-  /** `fifo`, `nice` or `plain`. */
-  readonly scheduling: string
-  /** The real-time settings requested from the kernel, and their results. */
-  readonly realtime: readonly RealtimeItem[]
-  /** The kernel's tick. Null if it is unknown. Older agents do not send it. */
-  readonly tick_ms?: number | null
-  /** Worst lateness of the loop, since the agent started and in the last second. */
-  readonly lateness_worst_ms: number
-  readonly lateness_ms: number
-  /**
-   * The clock that measures rights, and how much faster the adjusted clock ran in the last second. Older
-   * agents do not send it.
-   */
-  readonly clock?: { readonly rights: "raw" | "monotonic"; readonly adjustment_ppm: number }
-  readonly wake_ups: number
-  readonly send_errors: number
-  readonly oversized_datagrams: number
-  /** Datagrams from addresses that are not in the configuration. */
-  readonly foreign_datagrams: number
-  /** Peers in whose name such datagrams are arriving. Older agents do not send it. */
-  readonly foreign_senders?: readonly ForeignSender[]
-  /**
-   * Datagrams from sources that were blocked after too many refused datagrams. Those that the kernel dropped
-   * are not counted.
-   */
-  readonly shed_datagrams: number
-  readonly links_reopened: number
-  readonly sockets: readonly SocketReport[]
-  /** Serial lines and disks. Older agents do not send them. */
-  readonly spare_links?: readonly SpareLinkReport[]
-  /** `undefined` if this node has no watchdog in its configuration. */
-  readonly watchdog: WatchdogReport | undefined
-  /** Log and trace lines that were dropped because the control process was too slow. */
-  readonly dropped_lines: number
-  /** How often the control process was started. */
-  readonly control_starts: number
-  /** The gate blocks virtual IPs when their lease expires. */
-  readonly gate: GateState
-}
 
-/** A service that may still run on absent nodes of the site, even if the members stop it. */
-export interface UnprovedStop {
-  readonly service: string
-  readonly nodes: readonly string[]
-}
 
 /** The node's state, as the changes since the last report to this control process. */
 export interface StateReport {

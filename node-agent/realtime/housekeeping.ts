@@ -4,7 +4,8 @@
  */
 import { after, earliest, type Instant, millis } from "../../protocol/units.ts"
 import type { ControlLink } from "../control/link.ts"
-import type { HealthSample, HostStatus } from "../control/messages.ts"
+import type { HealthSample } from "../control/messages.ts"
+import type { HostStatus } from "../status/report/host-status.ts"
 import { StatusReporter } from "../control/status/reporter.ts"
 import type { NodeState } from "../core/state.ts"
 import type { NodeEvent } from "../core/step/events.ts"

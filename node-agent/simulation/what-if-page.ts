@@ -5,6 +5,12 @@ import type { SimulatedService, Trial } from "../../worker/portable/dashboard/di
 import { NeverActive, type ServiceOutcome, whatIf } from "./what-if.ts"
 import { duration, nodeName, outcomeWords, readPart } from "./what-if-words.ts"
 
+/** The global scope of a web worker. The agent's code is compiled without the browser's types. */
+declare const self: {
+  addEventListener(type: "message", listener: (event: { readonly data: Question }) => void): void
+  postMessage(result: NonNullable<Trial["result"]>): void
+}
+
 interface Question {
   readonly configuration: ClusterConfig
   readonly down: readonly string[]
@@ -14,7 +20,7 @@ interface Question {
 const options = { isSimultaneous: true, seed: 1, wanDelay: 10, witnessDelay: 15 }
 
 // One try gives a first answer quickly. If nothing fails, it is also the last.
-self.addEventListener("message", ({ data }: MessageEvent<Question>) => {
+self.addEventListener("message", ({ data }) => {
   const first = resultOf(data, 1)
   self.postMessage(first)
   if ("fates" in first && !first.isFinal) self.postMessage(resultOf(data, undefined))

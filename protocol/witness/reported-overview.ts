@@ -1,7 +1,7 @@
 /**
  * The overview of a node's dashboard as it travels with its verdict, so that the witness shows the same. The
- * fields are those of `worker/portable/dashboard/overview.ts`, without controls and without what changes with time,
- * because each change costs the witness a written row.
+ * fields are those of `worker/portable/dashboard/overview.ts`, without controls and without what changes
+ * with time, because each change costs the witness a written row.
  */
 import * as v from "valibot"
 import { listOf } from "../list.ts"

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ServiceName } from "../../../protocol/units.ts"
-import type { UnprovedStop } from "../../control/messages.ts"
+import type { UnprovedStop } from "../../status/report/answer.ts"
 import { failure, print } from "../../host/output.ts"
 import { fetchStatus } from "../agent-client.ts"
 

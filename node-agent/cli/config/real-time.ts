@@ -4,7 +4,7 @@
  */
 
 import { isUnknownQuestion } from "../../../protocol/released-texts.ts"
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { obstaclesToFast } from "../../status/verdict/profile.ts"
 import { fetchStatus } from "../agent-client.ts"
 import type { Row } from "../doctor/doctor.ts"

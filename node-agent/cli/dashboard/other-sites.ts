@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
 import type { Result } from "../../../protocol/result.ts"
-import { type SiteReport, siteReportSchema } from "../../control/api/site-report.ts"
+import { type SiteReport, siteReportSchema } from "../../status/verdict/overview/site-report.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
 
 type Peer = NodeStatus["peers"][number]

@@ -1,5 +1,5 @@
 /** A check of `quorumbeat doctor`: one test of the machine or the cluster, with a stable id. */
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { judge } from "../../status/verdict/verdict.ts"
 import type { Machine } from "./machine.ts"
 

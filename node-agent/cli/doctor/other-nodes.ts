@@ -1,5 +1,5 @@
 /** Runs the checks on the other nodes through their agents, and compares the results. */
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { askNode } from "../questions.ts"
 import { resultOf } from "./check.ts"
 import type { Row } from "./doctor.ts"

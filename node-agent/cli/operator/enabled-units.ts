@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { ok, reasonOf } from "../../../protocol/result.ts"
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../host/output.ts"
 import { unitNames } from "../../resources/systemd/group.ts"

@@ -1,6 +1,6 @@
 /** Why a rehearsal does not begin. */
 
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import type { Survey } from "../../status/preview/rehearsal.ts"
 import { judge, reasonsOf } from "../../status/verdict/verdict.ts"
 

@@ -1,7 +1,7 @@
 /** `quorumbeat rehearse`: tests failover targets with real switchovers. */
 
 import { reasonOf } from "../../../protocol/result.ts"
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { lockRehearsal } from "../../control/api/rehearsal.ts"
 import type { NodeReport } from "../../control/history/answers.ts"
 import { CommandFailure, exitStatus, failure, print, usageFailure } from "../../host/output.ts"

@@ -1,6 +1,6 @@
 /** The first lines of `quorumbeat status`: the verdict, what is wrong, and the next failure. */
 
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { joinedProblems } from "../../status/verdict/findings.ts"
 import { doubtBetweenSites } from "../../status/verdict/links.ts"
 import { siteLossLines } from "../../status/verdict/site-loss.ts"

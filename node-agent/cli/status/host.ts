@@ -1,4 +1,4 @@
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { gateFaultText } from "../../core/step/obstacle.ts"
 import { paint } from "../colour.ts"
 

@@ -1,6 +1,6 @@
 /** The lines of `quorumbeat status --all` that say when a service last ran on its successor. */
-import type { StatusAnswer } from "../../control/api/local-api.ts"
-import type { SuccessorRun } from "../../control/history/last-runs.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
+import type { SuccessorRun } from "../../status/report/answer.ts"
 import { secondText } from "../../status/verdict/words.ts"
 import { labelled } from "../table.ts"
 

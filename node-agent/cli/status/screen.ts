@@ -3,7 +3,7 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import { addressWords, percent } from "../../../worker/portable/dashboard/words.ts"
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import type { ServiceOutlook } from "../../status/report/outlook.ts"
 import type { NodeHealth, NodeStatus } from "../../status/report/status.ts"
 import { dataWords, undetectedWords } from "../../status/verdict/services/copies.ts"

@@ -4,7 +4,7 @@
  */
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import type { NodeStatus, ServiceEntry } from "../../status/report/status.ts"
 import { explainsOutage, judge, type Verdict } from "../../status/verdict/verdict.ts"
 import { deferredWords, listOf, shownReason } from "../../status/verdict/words.ts"

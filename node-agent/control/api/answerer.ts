@@ -12,7 +12,7 @@ import { PreflightAnswers } from "../preflight/questions.ts"
 import type { ServiceRunners } from "../services/runners.ts"
 import type { LocalApi } from "./local-api.ts"
 import { isRehearsing } from "./rehearsal.ts"
-import { siteReport } from "./site-report.ts"
+import { siteReport } from "../../status/verdict/overview/site-report.ts"
 
 interface Parts {
   readonly setup: Omit<ControlSetup, keyof Configured>

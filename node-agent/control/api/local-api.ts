@@ -4,6 +4,7 @@
  * `GET /v1/status` asks the real-time process for its state, and returns the newest status with its age.
  * `POST /v1/commands` hands an operator's command to the ring in charge and waits for the answer.
  */
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { chmodSync, existsSync, rmSync } from "node:fs"
 import type { Server, ServerResponse } from "node:http"
 import { dirname, join } from "node:path"
@@ -24,18 +25,20 @@ import { createRuntimeDirectory } from "../../host/files/lease.ts"
 import { createHttpServer, type ReceivedRequest } from "../../host/http/http-server.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
-import type { UnboundHealthPort } from "../health/ports.ts"
+import type { UnboundHealthPort } from "../../status/report/answer.ts"
 import type { HistoryEntry } from "../history/history.ts"
-import type { SuccessorRun } from "../history/last-runs.ts"
-import type { FromControl, HostStatus, StatusReport, UnprovedStop } from "../messages.ts"
+import type { SuccessorRun } from "../../status/report/answer.ts"
+import type { FromControl, StatusReport } from "../messages.ts"
+import type { UnprovedStop } from "../../status/report/answer.ts"
+import type { HostStatus } from "../../status/report/host-status.ts"
 import type { RunningConfiguration } from "../own-file.ts"
-import type { FailedStop } from "../services/replaced/old-services.ts"
-import type { Impairment } from "../services/runners.ts"
+import type { FailedStop } from "../../status/report/answer.ts"
+import type { Impairment } from "../../status/report/answer.ts"
 import { statusDelay } from "../status/reporter.ts"
 import { parseCommand } from "./command-schema.ts"
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "./instance-requests.ts"
 import { Router } from "./router.ts"
-import type { ActiveVirtualIps } from "./virtual-ips.ts"
+import type { ActiveVirtualIps } from "../../status/report/answer.ts"
 
 /** Names the user who gave a command, percent-encoded. Only used for display. */
 export const userHeader = "quorumbeat-user"
@@ -44,39 +47,6 @@ export const nodeHeader = "quorumbeat-node"
 
 export const apiSocketPath = (runtimeDirectory: string): string => join(runtimeDirectory, "agent.sock")
 
-/** The response to `GET /v1/status`. */
-export interface StatusAnswer {
-  /** Age of the status. More than a few seconds means that the real-time process is hung. */
-  readonly age_ms: number
-  /** The real-time process was asked for a new status and has sent none in time. Otherwise left out. */
-  readonly overdue?: true | undefined
-  readonly status: NodeStatus
-  readonly host: HostStatus
-  /** Services that cannot be changed, because absent nodes may still run them. */
-  readonly unproved_stops?: readonly UnprovedStop[]
-  /** The witness's location, if it has reported one to this node. */
-  readonly witness_location?: string | undefined
-  /** The slowest of the witness's last answers to this node. */
-  readonly witness_answer_ms?: number | undefined
-  /** The second slowest. */
-  readonly witness_second_answer_ms?: number | undefined
-  /** The key file of this node, if it has a new key that the cluster has not accepted (SPEC LC15). */
-  readonly unaccepted_key?: string | undefined
-  /** The key file of this node, if the active configuration has replaced its key. */
-  readonly outdated_key?: string | undefined
-  /** Services that a change has removed or replaced and that this node cannot stop (SPEC H21). */
-  readonly failed_stops?: readonly FailedStop[] | undefined
-  /** Problems of services that keep running on this node (SPEC G8.9). Left out if there are none. */
-  readonly impairments?: readonly Impairment[] | undefined
-  /** Health ports on which this node cannot listen (SPEC H23). Left out if there are none. */
-  readonly unbound_health_ports?: readonly UnboundHealthPort[] | undefined
-  /** The drop-ins of systemd units do not match this status yet (SPEC SU6.5). Otherwise left out. */
-  readonly drop_ins_pending?: true | undefined
-  /** When each service last ran on its successor. Older agents do not send it. */
-  readonly successor_runs?: readonly SuccessorRun[]
-  /** For running services whose addresses depend on the node. Left out if there are none. */
-  readonly virtual_ips?: readonly ActiveVirtualIps[] | undefined
-}
 
 /** In ms. An ordered message takes a few token rotations, and so does accepting a switchover. */
 const commandTimeout = 20_000

@@ -7,7 +7,7 @@ import { connect, createServer } from "node:net"
 import { join } from "node:path"
 import { codeOf } from "../../../protocol/result.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
-import type { StatusAnswer } from "./local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 
 /** The part of a status that shows where services run. It is small enough to be polled over a WAN. */
 export interface Placements {

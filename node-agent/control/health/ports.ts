@@ -2,6 +2,7 @@
  * Answers the health checks of load balancers on the `health_port` of each service (SPEC H23). The answers
  * contain no secrets, and no request changes anything.
  */
+import type { UnboundHealthPort } from "../../status/report/answer.ts"
 import type { Server, ServerResponse } from "node:http"
 import type { Socket } from "node:net"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -27,11 +28,6 @@ export interface HealthPortsOptions {
   readonly failed: (reason: string) => void
 }
 
-export interface UnboundHealthPort {
-  readonly service: ServiceName
-  readonly port: number
-  readonly reason: string
-}
 
 interface Listener {
   readonly service: ServiceName

@@ -4,21 +4,12 @@
  * A node misses what happens while it is away, or while it does not hear another site. So only the successor
  * itself can tell that a service has never run on it. For any other node, a missing run is unknown.
  */
+import type { SuccessorRun } from "../../status/report/answer.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
 import type { HistoryEntry } from "./history.ts"
 
-export type SuccessorRun = {
-  readonly service: string
-  /** A node, or `site NAME`. */
-  readonly successor: string
-} & (
-  | { readonly outcome: "ran"; readonly at_ms: WallTime }
-  /** `since_ms` is the start of the history. */
-  | { readonly outcome: "never"; readonly since_ms: WallTime }
-  | { readonly outcome: "unknown" }
-)
 
 /** A line of the history file that is not shown: the service was seen running at another site. */
 export interface SiteRun {

@@ -5,7 +5,7 @@ import type { ClusterConfig, UdpAddress } from "../../../protocol/configuration/
 import { exposition, expositionType, type Metric } from "../../../protocol/exposition.ts"
 import type { VerdictSummary } from "../../../protocol/verdict.ts"
 import { createHttpServer } from "../../host/http/http-server.ts"
-import type { SuccessorRun } from "../history/last-runs.ts"
+import type { SuccessorRun } from "../../status/report/answer.ts"
 import type { StatusReport } from "../messages.ts"
 import { checkMetrics } from "./check-metrics.ts"
 import { corosyncMetrics } from "./corosync-metrics.ts"

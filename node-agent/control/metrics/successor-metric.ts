@@ -1,6 +1,6 @@
 /** When each service last ran on its successor, as a metric. Pure. */
 import type { Metric } from "../../../protocol/exposition.ts"
-import type { SuccessorRun } from "../history/last-runs.ts"
+import type { SuccessorRun } from "../../status/report/answer.ts"
 
 export function successorMetric(runs: readonly SuccessorRun[]): Metric {
   return {

@@ -1,4 +1,5 @@
 /** Holds a runner for each service that may run on this node, and applies configuration changes to them. */
+import type { Impairment } from "../../status/report/answer.ts"
 import { isSameService } from "../../../protocol/configuration/change/change.ts"
 import { hasPrograms } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type {
@@ -44,10 +45,6 @@ export interface RunnersOptions {
   readonly emit: (event: ControlEvent) => void
 }
 
-/** A problem of a service that keeps running on this node. */
-export interface Impairment extends Obstacle {
-  readonly service: ServiceName
-}
 
 export class ServiceRunners {
   readonly isolation: Isolation

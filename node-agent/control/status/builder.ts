@@ -4,7 +4,8 @@
  */
 import type { NodeState } from "../../core/state.ts"
 import { lazyStatusOf } from "../../status/report/status.ts"
-import type { StateReport, StatusReport, UnprovedStop } from "../messages.ts"
+import type { StateReport, StatusReport } from "../messages.ts"
+import type { UnprovedStop } from "../../status/report/answer.ts"
 import { applyChanges } from "./state-copy.ts"
 import { unprovedStops } from "./unproved-stops.ts"
 

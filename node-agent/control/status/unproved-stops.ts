@@ -6,7 +6,7 @@
  */
 import { isOver, stoppedOn } from "../../core/configuration/removed-services.ts"
 import type { NodeState } from "../../core/state.ts"
-import type { UnprovedStop } from "../messages.ts"
+import type { UnprovedStop } from "../../status/report/answer.ts"
 
 export function unprovedStops(node: NodeState): readonly UnprovedStop[] {
   const { config, self, view } = node

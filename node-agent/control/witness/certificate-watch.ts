@@ -6,7 +6,7 @@
  */
 import type { Result } from "../../../protocol/result.ts"
 import { type CertificateExpiry, dateText } from "../../host/http/certificate-expiry.ts"
-import type { PostFault } from "../../host/http/faults.ts"
+import type { PostFault } from "../../status/report/witness-faults.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 
 export interface CertificateWatchOptions {

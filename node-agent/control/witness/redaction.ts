@@ -12,7 +12,7 @@ import { asides, endings, leads } from "../../../protocol/public-phrases.ts"
 import type { ReportedEvent } from "../../../protocol/witness/summaries.ts"
 import { sentenceOf } from "../../core/replicated/cause.ts"
 import type { Inability } from "../../core/step/obstacle.ts"
-import type { StatusAnswer } from "../api/local-api.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 
 const withheld = "details on the node"
 

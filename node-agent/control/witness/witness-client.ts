@@ -4,6 +4,7 @@
  * arrives later is passed on too, because a lease is measured from when its claim was sent.
  */
 
+import type { WitnessFault } from "../../status/report/witness-faults.ts"
 import { existsSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
@@ -24,12 +25,14 @@ import type { NodeKey } from "../../host/files/key.ts"
 import { addressFileName } from "../../host/http/addresses.ts"
 import { mayNeedAuthority } from "../../host/http/certificate-fault.ts"
 import type { FirstHop, SourceChoice } from "../../host/http/dialer.ts"
-import type { PostFault } from "../../host/http/faults.ts"
+import type { PostFault } from "../../status/report/witness-faults.ts"
 import { type HttpAnswer, HttpClient } from "../../host/http/http-post.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import { isPinned } from "../../host/witness/certificate-pin.ts"
-import { Documents, type ReplyFault } from "../../host/witness/documents.ts"
-import { type EdgeFault, edgeFault } from "../../status/verdict/advice/path-advice.ts"
+import { Documents } from "../../host/witness/documents.ts"
+import type { ReplyFault } from "../../status/report/witness-faults.ts"
+import { edgeFault } from "../../host/witness/edge-fault.ts"
+import type { EdgeFault } from "../../status/report/witness-faults.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEffect, ControlEvent } from "../messages.ts"
 import { AnswerTimes } from "./answer-times.ts"
@@ -59,17 +62,6 @@ export const postsMax = 8
 const handshakeTimeout = 20_000
 /** A region, a jurisdiction and an airport code take about half of this. */
 const locationCharactersMax = 80
-/** Why a post failed. `refused:<word>` contains the witness's own reason. */
-export type WitnessFault =
-  | PostFault
-  | EdgeFault
-  | ReplyFault
-  | `http-${number}`
-  | "garbage"
-  | "busy"
-  | "no-witness"
-  | "no-key"
-  | `refused:${string}`
 
 /** The witness's refusal reasons when a node's key differs from the one in the witness's configuration. */
 const keyRefusals = ["signature-invalid", "unknown-key"]

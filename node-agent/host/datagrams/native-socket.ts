@@ -4,6 +4,7 @@
  *
  * Only creating and binding the socket must succeed. Each option is tried, read back and reported.
  */
+import type { SocketOption } from "../../status/report/host-status.ts"
 import { closeSync } from "node:fs"
 import { isIPv6 } from "node:net"
 import { ipv6Groups } from "../../../protocol/configuration/address.ts"
@@ -25,13 +26,6 @@ export interface SocketSettings {
   readonly peer?: UdpAddress
 }
 
-export interface SocketOption {
-  readonly option: "dscp" | "priority" | "receive-buffer" | "send-buffer" | "device"
-  readonly asked: string
-  readonly got: string
-  /** Why the option differs from the request; empty if it does not. */
-  readonly reason: string
-}
 
 export interface NativeSocket {
   readonly descriptor: number

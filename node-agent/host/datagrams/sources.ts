@@ -7,6 +7,7 @@
  * common socket, because routers may translate ports. Without the C library there are only common sockets and
  * no kernel filters.
  */
+import type { ForeignSender } from "../../status/report/host-status.ts"
 import { formatUdpAddress } from "../../../protocol/configuration/address.ts"
 import type { ClusterConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { clusterTagOf, parseHeader } from "../../../protocol/frames/datagram.ts"
@@ -35,13 +36,6 @@ export interface SourcesOptions extends UdpOptions {
   readonly reply: (to: UdpAddress, bytes: Uint8Array) => void
 }
 
-export interface ForeignSender {
-  readonly node: number
-  readonly link: LinkId
-  readonly address: string
-  /** The node's address in the configuration. */
-  readonly expected: string
-}
 
 interface Source {
   readonly address: UdpAddress

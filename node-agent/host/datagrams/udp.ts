@@ -4,6 +4,7 @@
  * `LinkSocket` owns the socket of a link and sends. `Sources` knows which peers may send over the link, and
  * limits what each of them can cost.
  */
+import type { SocketReport } from "../../status/report/host-status.ts"
 import { formatUdpAddress } from "../../../protocol/configuration/address.ts"
 import type { ClusterConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { attempt, reasonOf } from "../../../protocol/result.ts"
@@ -15,8 +16,9 @@ import type { Native } from "../kernel/native.ts"
 import { destinationKey, destinationsOf } from "./addresses.ts"
 import type { Floods } from "./intake.ts"
 import { LinkSocket } from "./link-socket.ts"
-import type { SocketOption } from "./native-socket.ts"
-import { type ForeignSender, Sources } from "./sources.ts"
+import type { SocketOption } from "../../status/report/host-status.ts"
+import { Sources } from "./sources.ts"
+import type { ForeignSender } from "../../status/report/host-status.ts"
 
 export interface UdpOptions {
   readonly config: ClusterConfig
@@ -46,17 +48,6 @@ export interface UdpCounters {
   readonly reopened: number
 }
 
-/** One link's socket and the outcome of setting its options. */
-export interface SocketReport {
-  readonly link: LinkId
-  readonly address: string
-  readonly open: boolean
-  /** How many peers have a dedicated socket, and how many should have one but do not. */
-  readonly peers: number
-  readonly missing: number
-  /** Empty if the socket was created without the C library. */
-  readonly options: readonly SocketOption[]
-}
 
 interface Link {
   /** Changes when a live configuration change renumbers the link. */

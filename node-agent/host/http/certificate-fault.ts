@@ -1,13 +1,7 @@
 /** Problems with a server's certificate, each with a code for the status and a message for the operator. */
+import type { CertificateFault } from "../../status/report/witness-faults.ts"
 import { codeOf } from "../../../protocol/result.ts"
 
-export type CertificateFault =
-  | "certificate-expired"
-  | "certificate-not-yet-valid"
-  | "certificate-other-witness"
-  | "certificate-revoked"
-  | "certificate-unknown-issuer"
-  | "certificate-wrong-name"
 
 /** Begins the subjectAltName URI by which a witness key vouches for a self-signed certificate. */
 export const witnessUriPrefix = "urn:quorumbeat:witness:"

@@ -15,7 +15,8 @@ import { wallNow } from "../kernel/clock.ts"
 import { AddressBook } from "./addresses.ts"
 import { type CertificateExpiry, chainOf, expiryOf } from "./certificate-expiry.ts"
 import { mayNeedAuthority, witnessUriPrefix } from "./certificate-fault.ts"
-import { faultOf, type PostFault } from "./faults.ts"
+import { faultOf } from "./faults.ts"
+import type { PostFault } from "../../status/report/witness-faults.ts"
 import { http, tls } from "./node-http.ts"
 import {
   hostOf,

@@ -1,20 +1,10 @@
 /** Why a request got no response, as one word for the status. */
+import type { PostFault } from "../../status/report/witness-faults.ts"
 import { codeOf } from "../../../protocol/result.ts"
-import { type CertificateFault, certificateFault } from "./certificate-fault.ts"
+import { certificateFault } from "./certificate-fault.ts"
+import type { CertificateFault } from "../../status/report/witness-faults.ts"
 
-export type ProxyFault = "proxy-invalid" | "proxy-unreachable" | "proxy-password" | "proxy-refused"
 
-export type PostFault =
-  | "timeout"
-  | "connection-refused"
-  | "connection-lost"
-  | "unreachable"
-  | "name-not-resolved"
-  | "tls"
-  | CertificateFault
-  | ProxyFault
-  | "oversized"
-  | `network-${string}`
 
 export function faultOf(cause: unknown): PostFault {
   const fault = certificateFault(cause)

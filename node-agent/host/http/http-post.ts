@@ -20,7 +20,8 @@ import {
   type Trust,
   userAgent,
 } from "./dialer.ts"
-import { faultOf, type PostFault } from "./faults.ts"
+import { faultOf } from "./faults.ts"
+import type { PostFault } from "../../status/report/witness-faults.ts"
 import { http } from "./node-http.ts"
 import { Pool, timeLeft } from "./pool.ts"
 

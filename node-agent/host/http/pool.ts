@@ -5,7 +5,7 @@ import { err, ok, type Result } from "../../../protocol/result.ts"
 import { type AdjustedInstant, elapsed } from "../../../protocol/units.ts"
 import { monotonicNow } from "../kernel/clock.ts"
 import type { Connection, Dialer } from "./dialer.ts"
-import type { PostFault } from "./faults.ts"
+import type { PostFault } from "../../status/report/witness-faults.ts"
 
 // All times are in ms.
 const openingTimeout = 20_000

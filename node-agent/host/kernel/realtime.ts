@@ -10,6 +10,7 @@
  * - Only mapped files are locked, when they are touched, so that program text stays in memory. V8 aborts when
  *   `madvise` fails on a locked page, so the heap is not locked. A machine without swap keeps it in memory.
  */
+import type { RealtimeItem } from "../../status/report/host-status.ts"
 import { openSync, readdirSync, readFileSync, writeSync } from "node:fs"
 import { stat } from "node:fs/promises"
 import { setPriority } from "node:os"
@@ -19,14 +20,6 @@ import type { Native, NativeFunction } from "./native.ts"
 
 export type Scheduling = "fifo" | "nice" | "plain"
 
-/** One request to the kernel and its result. */
-export interface RealtimeItem {
-  readonly item: "scheduling" | "runaway-guard" | "mapped-files" | "processors" | "cpu-dma-latency"
-  readonly asked: string
-  readonly got: string
-  /** Why the result differs from the request; empty if it does not. */
-  readonly reason: string
-}
 
 export interface RealtimeReport {
   readonly got: Scheduling

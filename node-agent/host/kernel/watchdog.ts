@@ -9,6 +9,7 @@
  * hangs, the device fires, which is the intended result.
  */
 
+import type { WatchdogReport } from "../../status/report/host-status.ts"
 import { close, constants, openSync, write, writeSync } from "node:fs"
 import type { WatchdogConfig } from "../../../protocol/configuration/cluster.ts"
 import { attempt, codeOf, reasonOf } from "../../../protocol/result.ts"
@@ -18,22 +19,6 @@ import type { NodeEvent } from "../../core/step/events.ts"
 import { int32, type Native } from "./native.ts"
 import { described, lacksWatchdog, loadSoftdog } from "./watchdog-device.ts"
 
-export interface WatchdogReport {
-  readonly device: string
-  /** `paused`: open, with its timer stopped until a service needs it. */
-  readonly state: "closed" | "armed" | "paused" | "failed" | "disarmed"
-  /** `software` is the kernel's own timer (softdog), which does not survive a crash of the kernel. */
-  readonly kind: "hardware" | "software" | "unknown"
-  readonly identity: string
-  /** Read back from the device. */
-  readonly timeout_s: number | undefined
-  /** The device cannot be stopped once started, so even a clean shutdown of the agent resets the machine. */
-  readonly nowayout: boolean
-  /** The watchdog caused the reset before this boot. */
-  readonly caused_last_boot: boolean
-  readonly feeds: number
-  readonly reason: string
-}
 
 export interface WatchdogOptions {
   readonly native: Native | undefined

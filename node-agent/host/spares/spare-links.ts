@@ -2,6 +2,8 @@
  * The serial lines and shared disks of a node (SPEC SL): starts a process for each and passes frames to it.
  * Nothing here waits for a device. Frames that a process does not accept are dropped, as on any link.
  */
+import type { DiskTrouble } from "../../status/report/host-status.ts"
+import type { SpareLinkReport } from "../../status/report/host-status.ts"
 import { type ChildProcess, spawn } from "node:child_process"
 import { Duplex } from "node:stream"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -21,19 +23,7 @@ export interface SpareLinksOptions {
   readonly log: (level: LogLevel, event: string, fields: LogFields) => void
 }
 
-export interface SpareLinkReport {
-  readonly link: number
-  readonly address: string
-  /** Why the link cannot be used; empty if it can. */
-  readonly reason: string
-  /** Why a disk cannot carry the ring, although it has reported no error (SPEC SL9). */
-  readonly trouble?: DiskTrouble | undefined
-}
 
-interface DiskTrouble {
-  readonly kind: "hangs" | "slow"
-  readonly text: string
-}
 
 const spareSubcommand = "spare-link"
 export const spareDescriptor = 3

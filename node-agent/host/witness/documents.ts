@@ -2,6 +2,7 @@
  * Signs this node's summaries for the witness and verifies the replies (SPEC W5). A reply is valid only if
  * the configured witness signed it for this cluster as the answer to one of this node's own summaries.
  */
+import type { ReplyFault } from "../../status/report/witness-faults.ts"
 import { CompactSign, compactVerify, errors, importJWK } from "jose"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
@@ -19,15 +20,6 @@ import {
 } from "../../../protocol/witness/summaries.ts"
 import type { NodeKey } from "../files/key.ts"
 
-/** Why a reply is rejected. Each reason appears as a word in logs and status. */
-export type ReplyFault =
-  | "not-signed"
-  | "wrong-signature"
-  | "wrong-type"
-  | "malformed"
-  | "other-cluster"
-  | "other-addressee"
-  | "other-echo"
 
 export class Documents {
   /** Public key with which replies are verified. */

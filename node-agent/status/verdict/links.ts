@@ -1,7 +1,7 @@
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import { command, remedy } from "../../../protocol/remedy.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../report/answer.ts"
 import { problemOf } from "./findings.ts"
 import { unknownBecause } from "./next-failure.ts"
 import { flappingFaults, unheardFault } from "./ring-faults.ts"

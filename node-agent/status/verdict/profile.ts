@@ -1,6 +1,6 @@
 /** Whether a node's machine suits the profile `fast` (SPEC H10). The core rates its links (T20). */
 import { tickObstacle } from "../../../protocol/configuration/profiles.ts"
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../report/answer.ts"
 import type { Problem } from "./verdict.ts"
 
 type Obstacle = Problem & { readonly fix: string }

@@ -3,7 +3,7 @@
 import { type Advice, fixOf, remedy } from "../../../protocol/remedy.ts"
 import type { FailureForecast } from "../../../protocol/verdict.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
-import type { StatusAnswer } from "../../control/api/local-api.ts"
+import type { StatusAnswer } from "../report/answer.ts"
 import { failoverText } from "../forecast/reasons.ts"
 import type { Threat } from "../report/outlook.ts"
 import { onlineCommands } from "./advice/advice.ts"

@@ -3,7 +3,7 @@
  * command costs a fifth of a second of processor time, so displays are read only when a check needs them.
  */
 
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import type { Verdict } from "../../../node-agent/status/verdict/verdict.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { run } from "../../support/cluster/child.ts"

@@ -3,7 +3,7 @@
 
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { serviceName } from "../../../protocol/units.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { useLab } from "../lab.ts"

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"

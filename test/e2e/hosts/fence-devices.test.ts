@@ -3,7 +3,7 @@ import { chmodSync, copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { FenceDevices } from "../../../node-agent/control/fence/devices.ts"
 import { fenceProblemsHere as problemsAmong } from "../../../node-agent/control/fence/installed.ts"
 import type { ControlEvent } from "../../../node-agent/control/messages.ts"

@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, expect, it } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { now, waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"

@@ -9,7 +9,7 @@ import { chmodSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSy
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { expect } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import type { DurableState } from "../../../node-agent/core/step/durable.ts"
 import { checkTraces } from "../../check-trace/checks.ts"
 import { readTraces } from "../../check-trace/trace-file.ts"

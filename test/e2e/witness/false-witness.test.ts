@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { setTimeout as sleep } from "node:timers/promises"
 import { CompactSign, decodeJwt, importJWK } from "jose"
 import { afterAll, describe, expect, it } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { replyType, signatureAlgorithm, witnessKeyId } from "../../../protocol/witness/summaries.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import type { ClusterLayout } from "../../support/cluster/layout.ts"

@@ -1,7 +1,7 @@
 /** The overview of a node says what `judge` and the forecast say, in each state of a simulated cluster. */
 
 import { describe, expect, test } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { overviewOf } from "../../../node-agent/status/verdict/overview/overview.ts"
 import { overviewToReport } from "../../../node-agent/status/verdict/overview/reported.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"

@@ -1,7 +1,7 @@
 /** Gives the posts of a simulated cluster their verdicts, as its agents would, and shows them to a witness. */
 
 import { expect } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { redactedStatus } from "../../../node-agent/control/witness/redaction.ts"
 import { withOverview, withVerdict } from "../../../node-agent/control/witness/with-verdict.ts"
 import { overviewOf } from "../../../node-agent/status/verdict/overview/overview.ts"

@@ -1,4 +1,4 @@
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { updateHealth } from "../../../node-agent/core/step/step.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"

@@ -1,6 +1,6 @@
 /** Schedules in which voters of a ticket lose their state or run an older release (SPEC RS26, RS29). */
 
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"

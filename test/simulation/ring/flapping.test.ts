@@ -1,7 +1,7 @@
 /** SPEC R17: a node that keeps breaking the ring is named and held back, unless the others need it. */
 import { expect, test } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
-import type { HostStatus } from "../../../node-agent/control/messages.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
+import type { HostStatus } from "../../../node-agent/status/report/host-status.ts"
 import { Counters } from "../../../node-agent/control/metrics/counters.ts"
 import { nodeMetrics } from "../../../node-agent/control/metrics/node-metrics.ts"
 import { measuredMembers } from "../../../node-agent/core/ring/flapping.ts"

@@ -3,7 +3,8 @@
  * state. The real reporter and builder run beside each simulated agent.
  */
 import { expect, onTestFinished, test } from "vitest"
-import type { HostStatus, StateReport, StatusReport } from "../../../node-agent/control/messages.ts"
+import type { StateReport, StatusReport } from "../../../node-agent/control/messages.ts"
+import type { HostStatus } from "../../../node-agent/status/report/host-status.ts"
 import { StatusBuilder } from "../../../node-agent/control/status/builder.ts"
 import { StatusReporter } from "../../../node-agent/control/status/reporter.ts"
 import { unprovedStops } from "../../../node-agent/control/status/unproved-stops.ts"

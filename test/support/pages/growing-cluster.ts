@@ -3,7 +3,7 @@
  * own. The operator's computer `own`, with the witness, is at a third location.
  */
 import { afterAll, afterEach, beforeAll } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { judge, reasonsOf } from "../../../node-agent/status/verdict/verdict.ts"
 import type { SitePlan } from "../cluster/layout.ts"
 import { waitFor } from "../cluster/waiting.ts"

@@ -1,7 +1,7 @@
 /** PostgreSQL on several machines, at one site or at several, with real agents, prepared as docs/tutorial/postgresql.md says. */
 import { appendFileSync, readFileSync } from "node:fs"
 import { join } from "node:path"
-import type { StatusAnswer } from "../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
 import { timingsOfNewClusters } from "../../../protocol/configuration/profiles.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"

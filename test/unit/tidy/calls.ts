@@ -17,7 +17,7 @@ import {
 
 /** Where time, chance and the outside world are arguments. */
 const pure = [
-  ...["protocol/", "node-agent/core/", ...kindFiles],
+  ...["protocol/", "node-agent/core/", "node-agent/status/forecast/", "node-agent/status/report/", ...kindFiles],
   ...["node-agent/qnetd/protocol/", "node-agent/qnetd/vote/", "node-agent/qnetd/session/"],
   ...["worker/portable/arbiter/", "worker/portable/alerts/"],
 ]

@@ -10,8 +10,6 @@ interface Part {
   readonly name: string
   readonly prefixes: readonly string[]
   readonly mayImport: readonly string[]
-  /** Parts of which it may import only types. */
-  readonly typesOf?: readonly string[]
   /** "sealed": also no packages. "portable": no modules of one runtime. "open": any package. */
   readonly packages: "sealed" | "portable" | "open"
 }
@@ -33,8 +31,8 @@ const folders = {
     "service",
     "recovery",
     "force",
-    "forecast",
   ],
+  status: ["forecast", "report", "preview", "verdict"],
   host: [
     "kernel",
     "files",
@@ -45,9 +43,8 @@ const folders = {
     "witness",
     "joining",
     "programs",
-    "control",
   ],
-  qnetd: ["protocol", "vote", "session"],
+  qnetd: ["protocol", "vote", "session", "host"],
   worker: ["common", "storage", "alert-service", "cluster", "http"],
 }
 
@@ -69,102 +66,57 @@ function layersOf(
   }))
 }
 
-const core = { mayImport: allOf("protocol"), packages: "sealed" } as const
+/** The folders of `node-agent/` from the ground up, as ARCHITECTURE.md lists them from the top down. */
+const agentFolders = [
+  ...read("ARCHITECTURE.md").matchAll(/^\| \d+ \| `node-agent\/([a-z]+)\/` \|/gm),
+].map(([, name = ""]) => name).toReversed()
 
-const host = {
-  mayImport: [...allOf("protocol"), ...allOf("core"), "kinds", "paging", "preview", "verdict"],
-  packages: "open",
-} as const
+const isLayered = (name: string): name is keyof typeof folders => name in folders
 
-const agent = {
-  mayImport: [
-    "dashboard",
-    ...allOf("protocol"),
-    ...allOf("core"),
-    ...allOf("host"),
-    "kinds",
-    "resources",
-    "qnetd/host",
-    "simulation",
-    "paging",
-    "preview",
-    "verdict",
-  ],
-  packages: "open",
-} as const
+const partsOf = (name: string): readonly string[] => (isLayered(name) ? allOf(name) : [name])
 
-const qnetd = { mayImport: allOf("protocol"), packages: "sealed" } as const
+/** All of the Worker that the agent may import. */
+const portable = ["arbiter", "alerts", "dashboard"]
 
-const worker = {
-  mayImport: [...allOf("protocol"), "kinds", "arbiter", "alerts", "dashboard"],
-  packages: "open",
-} as const
+/** What a folder of the agent may import, apart from its own subfolders. The core gets the kinds as an argument. */
+function below(name: string): readonly string[] {
+  const lower = agentFolders.slice(0, agentFolders.indexOf(name)).flatMap(partsOf)
+  return [...allOf("protocol"), ...lower, ...(name === "core" ? [] : ["kinds", ...portable])]
+}
+
+function agentPartsOf(name: string): readonly Part[] {
+  const path = `node-agent/${name}/`
+  const packages = name === "core" || name === "status" ? "sealed" : "open"
+  const rest = { mayImport: below(name), packages } as const
+  const prefixes = name === "packaging" ? [path, "node-agent/build.ts"] : [path]
+  const whole: Part = { name, prefixes, packages, mayImport: [...rest.mayImport, ...partsOf(name)] }
+  return [whole, ...(isLayered(name) ? layersOf(name, path, rest) : [])].map((part) => ({ ...part, ...differences[part.name] }))
+}
+
+const pureCore = { mayImport: [...allOf("protocol"), ...allOf("core")] }
+
+/** Subfolders with other limits than their folder. */
+const differences: Readonly<Record<string, Partial<Part>>> = {
+  "status/forecast": pureCore,
+  "status/report": { mayImport: [...pureCore.mayImport, "status/forecast"] },
+  "status/verdict": { packages: "portable" },
+  "qnetd/protocol": { mayImport: allOf("protocol"), packages: "sealed" },
+  "qnetd/vote": { mayImport: [...allOf("protocol"), "qnetd/protocol"], packages: "sealed" },
+  "qnetd/session": { mayImport: [...allOf("protocol"), "qnetd/protocol", "qnetd/vote"], packages: "sealed" },
+}
+
+const worker = { mayImport: [...allOf("protocol"), "kinds", ...portable], packages: "open" } as const
 
 const parts: readonly Part[] = [
   { name: "protocol", prefixes: ["protocol/"], mayImport: [], packages: "portable" },
   ...layersOf("protocol", "protocol/", { mayImport: ["protocol"], packages: "portable" }),
-  {
-    name: "core",
-    prefixes: ["node-agent/core/"],
-    mayImport: [...core.mayImport, ...allOf("core")],
-    packages: "sealed",
-  },
-  ...layersOf("core", "node-agent/core/", core),
-  {
-    name: "host",
-    prefixes: ["node-agent/host/"],
-    mayImport: [...host.mayImport, ...allOf("host")],
-    packages: "open",
-  },
-  ...layersOf("host", "node-agent/host/", host).map((part) =>
-    part.name === "control" ? { ...part, mayImport: [...part.mayImport, "resources"] } : part,
-  ),
+  ...agentFolders.flatMap(agentPartsOf),
   { name: "kinds", prefixes: kindFiles, mayImport: allOf("protocol"), packages: "sealed" },
   {
-    name: "resources",
-    prefixes: ["node-agent/resources/"],
-    mayImport: [...host.mayImport, ...allOf("host").filter((name) => !["host", "control"].includes(name))],
+    name: "entry",
+    prefixes: ["node-agent/main.ts"],
+    mayImport: [...allOf("protocol"), ...agentFolders.flatMap(partsOf)],
     packages: "open",
-  },
-  ...layersOf("qnetd", "node-agent/qnetd/", qnetd),
-  {
-    name: "qnetd/host",
-    prefixes: ["node-agent/qnetd/host/"],
-    mayImport: [...allOf("protocol"), ...allOf("host"), ...allOf("qnetd")],
-    packages: "open",
-  },
-  {
-    name: "simulation",
-    prefixes: ["node-agent/simulation/"],
-    mayImport: [...allOf("protocol"), ...allOf("core"), "kinds", "arbiter", "alerts"],
-    packages: "open",
-  },
-  {
-    name: "preview",
-    prefixes: ["node-agent/status/preview/"],
-    mayImport: [...allOf("protocol"), ...allOf("core"), "kinds", "simulation"],
-    packages: "sealed",
-  },
-  {
-    name: "verdict",
-    typesOf: ["control", "host/http"],
-    prefixes: ["node-agent/status/verdict/"],
-    mayImport: [...allOf("protocol"), ...allOf("core"), "kinds", "preview", "dashboard"],
-    packages: "sealed",
-  },
-  {
-    name: "paging",
-    prefixes: ["node-agent/paging/"],
-    mayImport: [...allOf("protocol"), ...allOf("core"), "alerts"],
-    packages: "open",
-  },
-  { name: "agent", prefixes: ["node-agent/"], ...agent },
-  {
-    name: "cli",
-    // The entry point runs the commands. The manual pages and completions are made from their descriptions.
-    prefixes: ["cli/", "main.ts", "packaging/"].map((path) => `node-agent/${path}`),
-    ...agent,
-    mayImport: [...agent.mayImport, "agent"],
   },
   {
     name: "dashboard",
@@ -175,21 +127,11 @@ const parts: readonly Part[] = [
   {
     name: "dashboard/browser",
     prefixes: ["worker/portable/dashboard/browser/"],
-    mayImport: ["dashboard", "simulation", ...allOf("protocol")],
+    mayImport: ["dashboard", ...allOf("protocol")],
     packages: "open",
   },
-  {
-    name: "arbiter",
-    prefixes: ["worker/portable/arbiter/"],
-    mayImport: allOf("protocol"),
-    packages: "portable",
-  },
-  {
-    name: "alerts",
-    prefixes: ["worker/portable/alerts/"],
-    mayImport: allOf("protocol"),
-    packages: "portable",
-  },
+  { name: "arbiter", prefixes: ["worker/portable/arbiter/"], mayImport: allOf("protocol"), packages: "portable" },
+  { name: "alerts", prefixes: ["worker/portable/alerts/"], mayImport: allOf("protocol"), packages: "portable" },
   {
     name: "worker",
     prefixes: ["worker/"],
@@ -258,12 +200,21 @@ describe("imports", () => {
     expect(missingPaths([...parts.flatMap(({ prefixes }) => prefixes), ...entryPoints])).toEqual([])
   })
 
+  it("ARCHITECTURE.md gives every folder of the agent a place in the order", () => {
+    const present = new Set(sources().flatMap((file) => /^node-agent\/([^/]+)\//.exec(file)?.[1] ?? []))
+    expect(agentFolders.toSorted()).toEqual([...present].sort())
+  })
+
   it.each([
-    ["node-agent/processes/control.ts", "../cli/table.ts", "agent may not import cli"],
-    ["node-agent/realtime/agent.ts", "../cli/table.ts", "host may not import cli"],
-    ["node-agent/status/verdict/verdict.ts", "../cli/table.ts", "verdict may not import cli"],
+    ["node-agent/processes/control.ts", "../cli/table.ts", "processes may not import cli"],
+    ["node-agent/realtime/agent.ts", "../cli/table.ts", "realtime may not import cli"],
+    ["node-agent/control/run.ts", "../realtime/agent.ts", "control may not import realtime"],
+    ["node-agent/host/output.ts", "../resources/context.ts", "host may not import resources"],
+    ["node-agent/status/verdict/verdict.ts", "../../cli/table.ts", "status/verdict may not import cli"],
+    ["node-agent/cli/table.ts", "../../worker/common/clock.ts", "cli may not import worker/common"],
     ["worker/index.ts", "../node-agent/cli/table.ts", "worker may not import cli"],
-    ["node-agent/status/verdict/verdict.ts", "node:fs", "verdict imports no packages"],
+    ["node-agent/status/verdict/verdict.ts", "node:fs", "status/verdict runs on every runtime"],
+    ["node-agent/status/report/status.ts", "valibot", "status/report imports no packages"],
   ])("%s would be refused %s", (file, specifier, reason) => {
     const part = partOf(file)
     expect(part && refusal(part, file, specifier)).toBe(reason)
@@ -285,9 +236,6 @@ function refusal(part: Part, file: string, specifier: string): string | undefine
   if (target !== undefined) {
     const targetPart = partOf(target)
     if (targetPart === undefined) return target === "package.json" ? undefined : "it belongs to no part"
-    const imports = [...read(file).matchAll(/^import (type )?[^"]*"([^"]+)"/gm)]
-    const isType = imports.every(([, type, from]) => from !== specifier || type !== undefined)
-    if (isType && part.typesOf?.includes(targetPart.name)) return undefined
     const isAllowed = targetPart === part || part.mayImport.includes(targetPart.name)
     return isAllowed ? undefined : `${part.name} may not import ${targetPart.name}`
   }

@@ -1,6 +1,6 @@
 /** Serial lines and shared disks. */
 import { isSpareText, linksOf } from "../../../../protocol/configuration/spare-links.ts"
-import type { StatusAnswer } from "../../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../../status/report/answer.ts"
 import { spareAdvice } from "../../../status/verdict/links.ts"
 import { type Check, type Finding, fail, faultsOr, unknown, warn, withAgent } from "../check.ts"
 

@@ -2,6 +2,7 @@
  * Stops services and clones that a live change has removed or replaced (SPEC H21). The core no longer has
  * their old configuration, so failed stops are retried here.
  */
+import type { FailedStop } from "../../../status/report/answer.ts"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ServiceName } from "../../../../protocol/units.ts"
 import type { ControlEvent } from "../../messages.ts"
@@ -11,10 +12,6 @@ import type { ServiceRunner } from "../service.ts"
 const waitMin = 500
 const waitMax = 5_000
 
-export interface FailedStop {
-  readonly service: ServiceName
-  readonly reason: string
-}
 
 export class OldServices {
   readonly #emit: (event: ControlEvent) => void

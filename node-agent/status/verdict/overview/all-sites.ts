@@ -12,7 +12,7 @@ import type {
   ServiceRow,
   Verdict,
 } from "../../../../worker/portable/dashboard/overview.ts"
-import type { SiteReport } from "../../../control/api/site-report.ts"
+import type { SiteReport } from "./site-report.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import { worstAnswer } from "./losses.ts"
 import { named } from "./words.ts"

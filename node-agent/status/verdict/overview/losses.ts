@@ -6,7 +6,7 @@
 import { type Answer, answers, type Loss } from "../../../../protocol/losses.ts"
 import { type FailureForecast, type ServiceForecast, worstOf } from "../../../../protocol/verdict.ts"
 import type { Verdict as Shown } from "../../../../worker/portable/dashboard/overview.ts"
-import type { StatusAnswer } from "../../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../report/answer.ts"
 import { failoverText } from "../../forecast/reasons.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import { doubtBetweenSites, pathDoubts } from "../links.ts"

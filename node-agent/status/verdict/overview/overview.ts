@@ -13,7 +13,7 @@ import type {
   SiteRow,
   Topology,
 } from "../../../../worker/portable/dashboard/overview.ts"
-import type { StatusAnswer } from "../../../control/api/local-api.ts"
+import type { StatusAnswer } from "../../report/answer.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import { membershipOf } from "../membership.ts"
 import { judge, type Verdict } from "../verdict.ts"

@@ -1,7 +1,7 @@
 /** The verdict that a post carries: never an outdated one, and never at the cost of the post. */
 
 import { expect, it } from "vitest"
-import type { StatusAnswer } from "../../../../node-agent/control/api/local-api.ts"
+import type { StatusAnswer } from "../../../../node-agent/status/report/answer.ts"
 import { withVerdict } from "../../../../node-agent/control/witness/with-verdict.ts"
 import type { Verdict } from "../../../../node-agent/status/verdict/verdict.ts"
 import {

@@ -1,11 +1,11 @@
 /** What a node tells the dashboard of another site. It is only displayed. */
 import * as v from "valibot"
-import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { fromElsewhere } from "../../../protocol/verdict.ts"
-import { reportedOverviewSchema } from "../../../protocol/witness/reported-overview.ts"
-import { overviewOf } from "../../status/verdict/overview/overview.ts"
-import { controlsOf, reportedOverview } from "../../status/verdict/overview/reported.ts"
-import type { StatusAnswer } from "./local-api.ts"
+import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
+import { fromElsewhere } from "../../../../protocol/verdict.ts"
+import { reportedOverviewSchema } from "../../../../protocol/witness/reported-overview.ts"
+import { overviewOf } from "./overview.ts"
+import { controlsOf, reportedOverview } from "./reported.ts"
+import type { StatusAnswer } from "../../report/answer.ts"
 
 /** The buttons for what the site is in charge of (SPEC O9). */
 const controlsSchema = v.object({

@@ -1,0 +1,78 @@
+/** The status as an agent serves it: the state of the core, and what only the two processes know. */
+import type { ServiceName, WallTime } from "../../../protocol/units.ts"
+import type { Obstacle } from "../../core/step/obstacle.ts"
+import type { HostStatus } from "./host-status.ts"
+import type { NodeStatus } from "./status.ts"
+
+/** The response to `GET /v1/status`. */
+export interface StatusAnswer {
+  /** Age of the status. More than a few seconds means that the real-time process is hung. */
+  readonly age_ms: number
+  /** The real-time process was asked for a new status and has sent none in time. Otherwise left out. */
+  readonly overdue?: true | undefined
+  readonly status: NodeStatus
+  readonly host: HostStatus
+  /** Services that cannot be changed, because absent nodes may still run them. */
+  readonly unproved_stops?: readonly UnprovedStop[]
+  /** The witness's location, if it has reported one to this node. */
+  readonly witness_location?: string | undefined
+  /** The slowest of the witness's last answers to this node. */
+  readonly witness_answer_ms?: number | undefined
+  /** The second slowest. */
+  readonly witness_second_answer_ms?: number | undefined
+  /** The key file of this node, if it has a new key that the cluster has not accepted (SPEC LC15). */
+  readonly unaccepted_key?: string | undefined
+  /** The key file of this node, if the active configuration has replaced its key. */
+  readonly outdated_key?: string | undefined
+  /** Services that a change has removed or replaced and that this node cannot stop (SPEC H21). */
+  readonly failed_stops?: readonly FailedStop[] | undefined
+  /** Problems of services that keep running on this node (SPEC G8.9). Left out if there are none. */
+  readonly impairments?: readonly Impairment[] | undefined
+  /** Health ports on which this node cannot listen (SPEC H23). Left out if there are none. */
+  readonly unbound_health_ports?: readonly UnboundHealthPort[] | undefined
+  /** The drop-ins of systemd units do not match this status yet (SPEC SU6.5). Otherwise left out. */
+  readonly drop_ins_pending?: true | undefined
+  /** When each service last ran on its successor. Older agents do not send it. */
+  readonly successor_runs?: readonly SuccessorRun[]
+  /** For running services whose addresses depend on the node. Left out if there are none. */
+  readonly virtual_ips?: readonly ActiveVirtualIps[] | undefined
+}
+
+/** A service that may still run on absent nodes of the site, even if the members stop it. */
+export interface UnprovedStop {
+  readonly service: string
+  readonly nodes: readonly string[]
+}
+
+export interface FailedStop {
+  readonly service: ServiceName
+  readonly reason: string
+}
+
+/** A problem of a service that keeps running on this node. */
+export interface Impairment extends Obstacle {
+  readonly service: ServiceName
+}
+
+export interface UnboundHealthPort {
+  readonly service: ServiceName
+  readonly port: number
+  readonly reason: string
+}
+
+export type SuccessorRun = {
+  readonly service: string
+  /** A node, or `site NAME`. */
+  readonly successor: string
+} & (
+  | { readonly outcome: "ran"; readonly at_ms: WallTime }
+  /** `since_ms` is the start of the history. */
+  | { readonly outcome: "never"; readonly since_ms: WallTime }
+  | { readonly outcome: "unknown" }
+)
+
+export interface ActiveVirtualIps {
+  readonly service: string
+  /** Without prefixes. */
+  readonly addresses: readonly string[]
+}
