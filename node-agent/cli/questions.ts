@@ -13,7 +13,8 @@ import { askCore } from "./agent-client.ts"
 type Peer = Pick<NodeStatus["peers"][number], "id" | "name" | "state">
 
 /** In ms: how long to wait for the end of another question, and how often to look. */
-const [turnTimeout, turnInterval] = [5_000, 50]
+const turnTimeout = 5_000
+const turnInterval = 50
 
 /** The agent asks a node one question at a time, and an open dashboard asks one every second. */
 async function askInTurn(runtimeDirectory: string, command: AskCommand): Promise<CommandResult> {

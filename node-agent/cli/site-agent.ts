@@ -5,9 +5,9 @@
 
 import { inflateSync } from "node:zlib"
 import { isUnknownQuestion } from "../../protocol/released-texts.ts"
-import type { StatusAnswer } from "../status/report/answer.ts"
 import { pollUntil } from "../host/kernel/waiting/poll.ts"
 import { ignoreFailure, succeeded, warn } from "../host/output.ts"
+import type { StatusAnswer } from "../status/report/answer.ts"
 import {
   holderFor,
   nodesToAsk,

@@ -151,7 +151,9 @@ export class Control {
           )
     this.#responder = this.#createResponder()
     const runners: Omit<RunnersOptions, "config"> = {
-      ...{ node, runtimeDirectory: setup.runtimeDirectory, log: this.#log },
+      node,
+      runtimeDirectory: setup.runtimeDirectory,
+      log: this.#log,
       stateDirectory: setup.stateDirectory,
       replicationPasswords: () => this.#replicationPasswords,
       emit: (event) => send({ kind: "event", event }),
@@ -178,7 +180,10 @@ export class Control {
     this.#healthPorts = this.#derive(
       (config) =>
         new HealthPorts({
-          ...{ config, node, runtimeDirectory: setup.runtimeDirectory, failed: this.#api.failed },
+          config,
+          node,
+          runtimeDirectory: setup.runtimeDirectory,
+          failed: this.#api.failed,
           runningEpoch: (service) => this.#services.get(service)?.runningEpoch,
           report: () => this.#api.status,
           unusable: (what, reason) => this.#unusable(what, reason),

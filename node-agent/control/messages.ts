@@ -5,20 +5,15 @@
  * Both run the same program, so an unreadable line means that the other side is broken, and the connection is
  * closed. Instants are readings of CLOCK_MONOTONIC, which both processes can read.
  */
-import type { UnprovedStop } from "../status/report/answer.ts"
-import type { HostStatus } from "../status/report/host-status.ts"
+
 import type { ClusterConfig, UdpAddress } from "../../protocol/configuration/cluster.ts"
 import type { AdjustedInstant, Instant, NodeId, WallTime } from "../../protocol/units.ts"
 import type { CommandResult, LogFields, LogLevel } from "../core/step/effects.ts"
 import type { NodeEvent, OperatorCommand } from "../core/step/events.ts"
-import type { ForeignSender } from "../status/report/host-status.ts"
-import type { SocketReport } from "../status/report/host-status.ts"
 import type { Discoverable } from "../host/joining/discovery/messages.ts"
 import type { HostEffect } from "../host/kernel/clock.ts"
-import type { GateState } from "../status/report/host-status.ts"
-import type { RealtimeItem } from "../status/report/host-status.ts"
-import type { WatchdogReport } from "../status/report/host-status.ts"
-import type { SpareLinkReport } from "../status/report/host-status.ts"
+import type { UnprovedStop } from "../status/report/answer.ts"
+import type { HostStatus } from "../status/report/host-status.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 
 /** The first message to the control process. */
@@ -111,8 +106,6 @@ export interface LogLine {
   readonly event: string
   readonly fields: LogFields
 }
-
-
 
 /** The node's state, as the changes since the last report to this control process. */
 export interface StateReport {

@@ -74,7 +74,8 @@ export async function readClockHealth(): Promise<ClockHealth> {
  */
 export function parseChronyTracking(line: string, now: number): ClockHealth | undefined {
   const fields = line.trim().split(",")
-  const [measuredAt, offset] = [Number(fields[3]), Number(fields[4])]
+  const measuredAt = Number(fields[3])
+  const offset = Number(fields[4])
   if (fields.length < 14 || !Number.isFinite(offset) || !Number.isFinite(measuredAt)) return undefined
   if (fields[13] === "Not synchronised" || now - measuredAt > staleAfter.chrony) return unsynchronised
   const isPtp = /^(PTP|PHC)/.test(fields[1] ?? "")

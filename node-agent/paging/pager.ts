@@ -126,7 +126,10 @@ export function observe(
   const leaves = mode === "reachable" && before.mode !== "reachable"
   const pager: Pager = {
     ...(leaves ? handedOver(before, cluster) : before),
-    ...{ mode, awaySince, isNew: false, seen: withSeen(before, observation, now) },
+    mode,
+    awaySince,
+    isNew: false,
+    seen: withSeen(before, observation, now),
   }
   // Do nothing during the grace period, because the witness may be back in a moment.
   if (mode === "waiting") return pager
@@ -177,7 +180,11 @@ function withFormer(pager: Pager, old: Receiver, { rules, cluster }: Setting, no
   if (!isInUse(pager.outbox, groups, old.name)) return pager
   const name = formerName(old.name, now)
   const { outbox, closed } = closeAt(pager.outbox, {
-    ...{ receiver: old.name, former: name, groups, cluster, now },
+    receiver: old.name,
+    former: name,
+    groups,
+    cluster,
+    now,
     lastDelivered: (key) => pager.announced.get(`${old.name} ${key}`),
     reference: () => undefined,
   })

@@ -39,7 +39,11 @@ function test(native: Native): GateTest {
   return state.kind === "missing" ? { kind: "failed", reason: state.reason } : { kind: "passed", hasIpv6 }
 }
 
-const [cloneNewNet, afInet, sockDgram, siocSetFlags, iffUp] = [0x4000_0000, 2, 2, 0x8914, 1]
+const cloneNewNet = 0x4000_0000
+const afInet = 2
+const sockDgram = 2
+const siocSetFlags = 0x8914
+const iffUp = 1
 
 /** Also brings up `lo` there. */
 function enterNewNetwork(native: Native): void {

@@ -208,8 +208,20 @@ class Agent {
     return new ControlLink({
       start: () => this.#startControl(),
       setup: {
-        ...{ config, document, configFile, self, runtimeDirectory, stateDirectory, metrics },
-        ...{ discoverable, nodeKeyFile, witnessAuthorityFile, alertsFile, hooks, logLevel, traceFile },
+        config,
+        document,
+        configFile,
+        self,
+        runtimeDirectory,
+        stateDirectory,
+        metrics,
+        discoverable,
+        nodeKeyFile,
+        witnessAuthorityFile,
+        alertsFile,
+        hooks,
+        logLevel,
+        traceFile,
         replicationPasswords: ringKeys.keys.map(replicationPassword),
       },
       now: this.#clock.now,
@@ -233,7 +245,12 @@ class Agent {
   #createLinks({ config }: Configured): Links {
     const { self, native, bindToDevice, scheduling, realtime } = this.#options
     return new Links({
-      ...{ config, self, native, bindToDevice, scheduling, realtime },
+      config,
+      self,
+      native,
+      bindToDevice,
+      scheduling,
+      realtime,
       now: monotonicNow,
       received: (link, bytes) => this.#received(link, bytes),
       answerForeign: (bytes, host) => this.#removals.answer(bytes, host),
@@ -244,7 +261,10 @@ class Agent {
   #createKeys(): KeyRotation {
     const { ringKeys, self, nodeKeyFile, native } = this.#options
     return new KeyRotation({
-      ...{ stored: ringKeys, self, nodeKeyFile, native },
+      stored: ringKeys,
+      self,
+      nodeKeyFile,
+      native,
       config: () => this.#node.config,
       deliver: (event) => this.#deliver(event),
       replicationPasswords: (passwords) => this.#control.changePasswords(passwords),

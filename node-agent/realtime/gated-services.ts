@@ -19,9 +19,9 @@ import type { RecordedAddress } from "../host/files/address-record.ts"
 import { readDocument } from "../host/files/configuration-document.ts"
 import type { PortUse } from "../host/kernel/gate/database-rules.ts"
 import type { Gate, GatedServices } from "../host/kernel/gate/gate.ts"
-import type { GateState } from "../status/report/host-status.ts"
 import type { Transition } from "../host/kernel/gate/switchover.ts"
 import { kinds } from "../resources/kinds.ts"
+import type { GateState } from "../status/report/host-status.ts"
 
 /** No service can have this name, so no lease opens its addresses. */
 const noService = serviceName("(none)")

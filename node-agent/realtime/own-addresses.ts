@@ -94,7 +94,8 @@ export class OwnAddresses {
   }
 
   #nextRecord(watch: InterfaceWatch): readonly RecordedAddress[] {
-    const [config, { self }] = [this.#config, this.#options]
+    const config = this.#config
+    const { self } = this.#options
     const configured = new Set(virtualIpsAnywhere(config))
     const kept = this.#record.filter((ip) => ip.of === "cluster" && configured.has(zoned(ip)))
     const next = new Map(kept.map((ip) => [zoned(ip), ip]))
@@ -108,7 +109,8 @@ export class OwnAddresses {
 
   /** Until a write succeeds, only the gate's tables tell the next agent. */
   async #store(): Promise<void> {
-    const [record, closed] = [this.#record, this.#closed]
+    const record = this.#record
+    const closed = this.#closed
     if (this.#isWriting || record === this.#stored) return
     this.#isWriting = true
     try {

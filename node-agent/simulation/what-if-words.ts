@@ -64,7 +64,8 @@ export function outcomeWords(
   { before, after, isBlocked, longest, stoppedAfter = 0 }: ServiceOutcome,
 ): readonly [active: string, without: string] {
   const names = (nodes: readonly NodeId[]) => nodes.map((id) => nodeName(config, id)).join(", ")
-  const [from, to] = [names(before), names(after)]
+  const from = names(before)
+  const to = names(after)
   if (from === "") return [to === "" ? "never" : `none -> ${to}`, ""]
   if (to === "") {
     const how = isBlocked ? "BLOCKED: fence confirm" : "STOPS"

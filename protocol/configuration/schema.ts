@@ -215,7 +215,9 @@ export function single<T>(
   meant: (found: string) => string | undefined = () => undefined,
 ): Value<T> {
   return {
-    ...{ expected, type, nothing: undefined },
+    expected,
+    type,
+    nothing: undefined,
     read(found, at) {
       const read = parse(found)
       if (read !== undefined) return read
@@ -257,7 +259,8 @@ export function list<T>(
 ): Value<readonly T[], readonly (T | undefined)[] | undefined> {
   const expected = `${count.min} to ${count.max} ${noun}`
   return {
-    ...{ expected, nothing: undefined },
+    expected,
+    nothing: undefined,
     read: (found, at) =>
       elementsOf(found, at, expected, count)?.map((element, index) =>
         valueAt(index).read(element, below(at, index)),
@@ -274,7 +277,8 @@ export function entries<T>(
   value: Value<T>,
 ): Value<Readonly<Record<string, T>>, Readonly<Record<string, T>>> {
   return {
-    ...{ expected: `a table of at most ${max} entries`, nothing: {} },
+    expected: `a table of at most ${max} entries`,
+    nothing: {},
     read(found, at) {
       if (!isTable(found)) {
         note(at, `found ${describe(found)}, expected a table`)
@@ -284,7 +288,8 @@ export function entries<T>(
       if (all.length > max) note(at, `found ${all.length} entries, expected at most ${max}`)
       const read = all.flatMap(([key, member]) => {
         const place = below(at, key)
-        const [readKey, readMember] = [name.read(key, place), value.read(member, place)]
+        const readKey = name.read(key, place)
+        const readMember = value.read(member, place)
         return readKey === undefined || readMember === undefined ? [] : [[readKey, readMember] as const]
       })
       return Object.fromEntries(read)
@@ -357,7 +362,9 @@ export function table<Valid, Draft>(
   content: Shape<Valid, Draft>,
 ): Value<Valid, Draft | undefined> {
   return {
-    ...{ expected: "a table", nothing: undefined, tables: { heading, groups: content.groups } },
+    expected: "a table",
+    nothing: undefined,
+    tables: { heading, groups: content.groups },
     read: (found, at) => readTable(content, found, at),
     settle: (draft) => content.settle(sure(draft)),
   }
@@ -371,7 +378,9 @@ export function tables<Valid, Draft>(
 ): Value<readonly Valid[], readonly Draft[]> {
   const expected = `${count.min} to ${count.max} ${heading} tables`
   return {
-    ...{ expected, nothing: [], tables: { heading, groups: content.groups } },
+    expected,
+    nothing: [],
+    tables: { heading, groups: content.groups },
     read(found, at) {
       if (isTable(found)) {
         note(at, `found ${heading.slice(1, -1)}, expected ${heading} with two brackets`)

@@ -129,7 +129,8 @@ function timingsOver(timings: Timings, spare: SpareLink, nodes: number): SpareTi
   const retransmit = Math.ceil(Math.max(timings.retransmit, answered))
   const repeated = misses * retransmit + lateness
   return {
-    ...{ spare, perByte },
+    spare,
+    perByte,
     leaseMin: millis(3 * pass + repeated),
     timings: {
       ...timings,

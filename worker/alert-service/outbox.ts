@@ -153,7 +153,11 @@ export class StoredOutbox {
   close(receiver: string, former: string, now: WallTime): readonly Group[] {
     const { groups, cluster } = this.#dependencies
     const { closed, ...change } = closeAt(this.#outbox, {
-      ...{ receiver, former, now, groups: groups(), cluster: cluster() },
+      receiver,
+      former,
+      now,
+      groups: groups(),
+      cluster: cluster(),
       lastDelivered: (key) => this.#tables.lastDelivered(receiver, key)?.notification,
       reference: (key) => this.#tables.reference(receiver, key),
     })

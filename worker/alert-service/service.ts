@@ -103,8 +103,13 @@ export class AlertService {
       changed,
     })
     this.#ruleParts = {
-      ...{ tables: this.tables, secrets: this.#secrets, incidents: this.incidents, outbox: this.#outbox },
-      ...{ policy, names: dependencies.names, commit },
+      tables: this.tables,
+      secrets: this.#secrets,
+      incidents: this.incidents,
+      outbox: this.#outbox,
+      policy,
+      names: dependencies.names,
+      commit,
       stored: (every) => this.#heartbeat.restart(every),
     }
   }

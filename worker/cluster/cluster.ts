@@ -282,7 +282,8 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
         this.#alerts.tables.storeSetting("revoked_keys", keys)
       }
       const commit = this.#store.commitAlerts.bind(this.#store)
-      const [credentials, changes] = [this.#credentials, this.#changes]
+      const credentials = this.#credentials
+      const changes = this.#changes
       const answer = await administer(command, { credentials, changes, configuration, revokeKey, commit })
       if (answer.kind === "ok") changes.note(by, command, readClock())
       await this.#alarm.keep()
@@ -460,7 +461,8 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   async #describe(known: KnownCluster, detail: Detail): Promise<string> {
     const present = this.#present(known, await this.#alarm.armed())
     const all = { ...present, ...readHistory(detail, this.tables, this.#alerts.tables) }
-    const [{ silences }, now] = [this.#alerts.incidents, readClock()]
+    const { silences } = this.#alerts.incidents
+    const now = readClock()
     return JSON.stringify(detail === "all" ? describeCluster(all, now) : describeForPages(all, silences, now))
   }
 

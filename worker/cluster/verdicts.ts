@@ -113,7 +113,8 @@ function worstVerdict(all: readonly ShownVerdict[]): ShownVerdict {
     state: order.findLast((state) => all.some((each) => each.state === state)) ?? "unknown",
     problems: [...new Map(all.flatMap(({ problems }) => problems).map((each) => [each.text, each])).values()],
     next_failure: {
-      ...{ outcome, text: worst.next_failure.text },
+      outcome,
+      text: worst.next_failure.text,
       details: [...lines].slice(1),
     },
     standby_site: all.flatMap(({ standby_site }) => standby_site),

@@ -53,7 +53,8 @@ export async function mintCredential(
 export async function isGenuine(environment: Environment, credential: string): Promise<boolean> {
   const keys = await readWitnessKeys(environment)
   if (keys.kind === "error" || !isClusterCredential(credential)) return false
-  const [start, tag] = [credential.slice(0, -2 * tagBytes), credential.slice(-2 * tagBytes)]
+  const start = credential.slice(0, -2 * tagBytes)
+  const tag = credential.slice(-2 * tagBytes)
   const expected = await Promise.all(keys.value.map((key) => tagOf(start, key)))
   return expected.some((each) => isSameHash(each, tag))
 }
@@ -64,7 +65,8 @@ export async function tagOf(text: string, { privateKey }: WitnessKey): Promise<s
   const { d } = await exportJWK(privateKey)
   assert(d !== undefined, "a witness key is a private key")
   const material = await crypto.subtle.importKey("raw", encode(d), "HKDF", false, ["deriveBits"])
-  const [salt, info] = [encode("quorumbeat-credential-1"), encode(text)]
+  const salt = encode("quorumbeat-credential-1")
+  const info = encode(text)
   const tag = await crypto.subtle.deriveBits(
     { name: "HKDF", hash: "SHA-256", salt, info },
     material,

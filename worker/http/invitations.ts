@@ -87,9 +87,12 @@ export function invitationRoutes(authorize: AuthorizeOperator): Hono<{ Bindings:
     const createdAt = readClock()
     const invitation: Invitation = {
       ...(await holderOf(credential)),
-      ...{ state: "unused", cluster, isNamed: cluster !== undefined },
+      state: "unused",
+      cluster,
+      isNamed: cluster !== undefined,
       ...(req.query("once") === "true" && { redemption: "required" }),
-      ...{ createdAt, expiresAt: wallTime(createdAt + days * 86_400_000) },
+      createdAt,
+      expiresAt: wallTime(createdAt + days * 86_400_000),
     }
     const issued = await run(env, { kind: "issue", invitation })
     if (issued.kind === "error") return refusal(issued.error.reason)

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ServiceName } from "../../../protocol/units.ts"
-import type { UnprovedStop } from "../../status/report/answer.ts"
 import { failure, print } from "../../host/output.ts"
+import type { UnprovedStop } from "../../status/report/answer.ts"
 import { fetchStatus } from "../agent-client.ts"
 
 /** Time in ms for the status to reflect the last command. */

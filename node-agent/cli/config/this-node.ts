@@ -37,7 +37,8 @@ export function nodeOfHost(config: ClusterConfig, host: string): NodeConfig | un
   const exact = nodeNamed(config, short) ?? nodeNamed(config, host)
   if (exact !== undefined) return exact
   const isHost = (name: string): boolean => {
-    const [a, b] = [name.toLowerCase(), host.toLowerCase()]
+    const a = name.toLowerCase()
+    const b = host.toLowerCase()
     const isShort = !a.includes(".") || !b.includes(".")
     return a === b || (isShort && a.split(".")[0] === b.split(".")[0])
   }

@@ -5,8 +5,8 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
 import type { Result } from "../../../protocol/result.ts"
-import { type SiteReport, siteReportSchema } from "../../status/verdict/overview/site-report.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
+import { type SiteReport, siteReportSchema } from "../../status/verdict/overview/site-report.ts"
 
 type Peer = NodeStatus["peers"][number]
 

@@ -69,7 +69,9 @@ export class Views {
     const overview = withOtherSites(own, answer.status, reports)
     return {
       page: { kind: name, picture: overview, canOperate: true },
-      ...{ now, age: answer.age_ms, staleAfter },
+      now,
+      age: answer.age_ms,
+      staleAfter,
       state: conditionLooks[overview.verdict.condition].word,
       live,
     }

@@ -41,7 +41,8 @@ export function pathsOf(node: Machine["node"]): readonly Path[] {
   return config.nodes.flatMap((peer): readonly Path[] => {
     if (peer.id === self.id) return []
     if (peer.site !== self.site) {
-      const [own, other] = [self.wanBind ?? self.wan, peer.wan]
+      const own = self.wanBind ?? self.wan
+      const other = peer.wan
       return own && other ? [{ peer, link: 0, name: `the WAN to ${peer.name}`, own, other }] : []
     }
     return self.links.flatMap((own, link) => {

@@ -58,7 +58,10 @@ export function mergeHistories(sources: readonly Source[], service?: string): re
     else merged[index] = { ...withSourcesOf(known, line), origins: [...known.origins, ...line.origins] }
   }
   return causesFirst(merged).map(({ at_ms, text, subject, severity, by }) => ({
-    ...{ at_ms, text, subject, severity },
+    at_ms,
+    text,
+    subject,
+    severity,
     by: by.toSorted(),
   }))
 }

@@ -109,7 +109,8 @@ function withQuorumLostAtOnce(changes: readonly ObservedChange[]): readonly Obse
   const turns = changes.filter(({ what, to }) => what === "voice" || (what === "view" && to !== "none"))
   const lostAt = new Map<ObservedChange, number>()
   for (const [index, loss] of turns.entries()) {
-    const [ring, next] = [turns[index - 1], turns[index + 1]]
+    const ring = turns[index - 1]
+    const next = turns[index + 1]
     const isForGood = loss.what === "voice" && loss.from === "held" && next?.what !== "voice"
     if (isForGood && ring?.what === "view" && loss.at - ring.at <= quorumLagMax) lostAt.set(loss, ring.at)
   }

@@ -153,7 +153,8 @@ function withDraft(text: string, active: ClusterConfig, draft: TomlEditor): stri
   const namesOf = (kind: string): readonly string[] =>
     [draft.get([kind]) ?? []].flat().map((table) => String(Object(table).name))
   const copy = (kind: string, name: string, key: string): void => {
-    const [path, value] = [[...pathOf(file, kind, name), key], draft.get([...pathOf(draft, kind, name), key])]
+    const path = [...pathOf(file, kind, name), key]
+    const value = draft.get([...pathOf(draft, kind, name), key])
     if (value !== undefined && !isSameData(file.get(path), value)) file = file.set(path, value)
   }
   for (const name of namesOf("node")) for (const key of ["votes", "watchdog"]) copy("node", name, key)
@@ -165,7 +166,8 @@ function withDraft(text: string, active: ClusterConfig, draft: TomlEditor): stri
     }
   for (const kind of ["check", "service", "fence"])
     for (const name of namesOf(kind)) {
-      const [own, there] = [pathOf(draft, kind, name), file.find(kind, name)]
+      const own = pathOf(draft, kind, name)
+      const there = file.find(kind, name)
       if (there === undefined) file = file.put(kind, draft.tableText(own))
       else if (!isSameData(file.get(there), draft.get(own)))
         throw usageFailure(

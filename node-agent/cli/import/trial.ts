@@ -48,7 +48,8 @@ export function withoutTrial(text: string, { services }: ClusterConfig): string 
 export async function runTrial(trial: Trial): Promise<Outcome> {
   const { next, services, runtimeDirectory } = trial
   const { text, active } = await currentFile(runtimeDirectory)
-  const [before, merged] = [withoutTrial(text, active), new TomlEditor(trial.text)]
+  const before = withoutTrial(text, active)
+  const merged = new TomlEditor(trial.text)
   const names = [...new Set(services.flatMap(({ require = [] }) => require))]
   const aliasOf = (check: string): string => `${prefix}${names.indexOf(check) + 1}`
   let file = new TomlEditor(before)
@@ -88,7 +89,8 @@ export async function awaitResults(
   const times = (next.checks ?? []).map(
     ({ interval, timeout, fall }) => Math.max(interval, timeout) * (fall + 1),
   )
-  const [begin, limit] = [monotonicNow(), Math.min(Math.max(...times), 120_000) + reportTime]
+  const begin = monotonicNow()
+  const limit = Math.min(Math.max(...times), 120_000) + reportTime
   const { version } = await fetchConfiguration(runtimeDirectory)
   for (;;) {
     const { status } = await fetchStatus(runtimeDirectory)

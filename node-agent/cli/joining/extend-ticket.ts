@@ -176,7 +176,9 @@ function parseAddressOption(
 function ipsOf({ resources }: ServiceConfig) {
   return resources.flatMap((resource) =>
     virtualIpsOf({ resources: [resource] }, kinds).map((ip) => ({
-      ...{ resource, ...ip, text: `${ip.address}/${ip.prefix}` },
+      resource,
+      ...ip,
+      text: `${ip.address}/${ip.prefix}`,
       isRouted: ip.prefix === (isIPv6(ip.address) ? 128 : 32),
     })),
   )

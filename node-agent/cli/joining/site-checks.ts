@@ -34,7 +34,8 @@ export function similarSite(config: ClusterConfig, site: string): string | undef
 
 /** One letter is wrong, missing or added, or two are swapped. Not so `dc1` and `dc2`. */
 function isTypo(one: string, other: string): boolean {
-  let [a, b] = [[...one], [...other]]
+  let a = [...one]
+  let b = [...other]
   while (a.length > 0 && a[0] === b[0]) [a, b] = [a.slice(1), b.slice(1)]
   while (a.length > 0 && a.at(-1) === b.at(-1)) [a, b] = [a.slice(0, -1), b.slice(0, -1)]
   if ([...a, ...b].some((letter) => /\d/.test(letter))) return false

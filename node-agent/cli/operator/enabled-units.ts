@@ -2,11 +2,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { ok, reasonOf } from "../../../protocol/result.ts"
-import type { StatusAnswer } from "../../status/report/answer.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../host/output.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { disableUnit } from "../../resources/systemd/systemctl.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { fetchConfiguration, fetchFreshStatus, fetchStatus } from "../agent-client.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { filterFindings, type NodeFindings } from "../config/preview/preflight.ts"

@@ -46,7 +46,9 @@ async function awaitMove(before: ServiceEntry, target: string, runtimeDirectory:
   const { name } = before
   const failuresOf = ({ failures }: ServiceEntry) => failures.find(({ node }) => node === target)?.count ?? 0
   const from = performance.now()
-  let [restsSince, knownFailures, hasFailed] = [from, failuresOf(before), false]
+  let restsSince = from
+  let knownFailures = failuresOf(before)
+  let hasFailed = false
   for (;;) {
     const service = (await freshStatus(runtimeDirectory)).services.find((each) => each.name === name)
     if (service === undefined) throw failure(`${name} was removed`)

@@ -91,7 +91,8 @@ function deviation(points: readonly { readonly at: number; readonly value: numbe
   const { length } = points
   if (length < 3) return undefined
   const mean = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0) / length
-  const [middle, level] = [mean(points.map(({ at }) => at)), mean(points.map(({ value }) => value))]
+  const middle = mean(points.map(({ at }) => at))
+  const level = mean(points.map(({ value }) => value))
   const width = mean(points.map(({ at }) => (at - middle) ** 2))
   const slope = width === 0 ? 0 : mean(points.map(({ at, value }) => (at - middle) * (value - level))) / width
   const rest = points.map(({ at, value }) => (value - level - slope * (at - middle)) ** 2)

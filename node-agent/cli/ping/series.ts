@@ -77,7 +77,8 @@ export async function longestFrame(series: Series, link: number): Promise<number
     return false
   }
   if (!(await passes(pingBytesMin))) return undefined
-  let [passed, lost] = [pingBytesMin, datagramBytesMax + 1]
+  let passed = pingBytesMin
+  let lost = datagramBytesMax + 1
   while (lost - passed > precision) {
     const size = (passed + lost) >> 1
     if (await passes(size)) passed = size

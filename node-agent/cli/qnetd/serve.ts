@@ -40,7 +40,12 @@ export async function serve(values: ServeValues): Promise<number> {
   const log = createLog(undefined, "info")
   const manager = new ServiceManager(library, clock.now())
   const server = new QuorumServer({
-    ...{ enrolments, host, port, certificate, clock, log },
+    enrolments,
+    host,
+    port,
+    certificate,
+    clock,
+    log,
     servesStockPort: values.listen === undefined,
     corosyncFiles: values["corosync-conf"],
     stateDirectory: values["state-dir"],

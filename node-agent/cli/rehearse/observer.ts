@@ -59,7 +59,8 @@ export class Observer {
 
   /** The status was taken between `asked` and now, less its age. Both ends are chosen to widen the gap. */
   #note({ age_ms, services }: Placements, asked: number): readonly ServicePlacement[] {
-    const [earliest, latest] = [asked - age_ms, performance.now() - age_ms]
+    const earliest = asked - age_ms
+    const latest = performance.now() - age_ms
     const followed = services.filter(({ name }) => this.#services.includes(name))
     for (const { name, owner, epoch, is_up } of followed) {
       const last = this.#lastUp.get(name)

@@ -1,7 +1,7 @@
 /** Why a rehearsal does not begin. */
 
-import type { StatusAnswer } from "../../status/report/answer.ts"
 import type { Survey } from "../../status/preview/rehearsal.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { judge, reasonsOf } from "../../status/verdict/verdict.ts"
 
 /** Reasons not to begin. Maintenance is one of the faults of a status. */

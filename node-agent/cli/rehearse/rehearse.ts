@@ -1,11 +1,11 @@
 /** `quorumbeat rehearse`: tests failover targets with real switchovers. */
 
 import { reasonOf } from "../../../protocol/result.ts"
-import type { StatusAnswer } from "../../status/report/answer.ts"
 import { lockRehearsal } from "../../control/api/rehearsal.ts"
 import type { NodeReport } from "../../control/history/answers.ts"
 import { CommandFailure, exitStatus, failure, print, usageFailure } from "../../host/output.ts"
 import { type Survey, type Trip, tripsOf } from "../../status/preview/rehearsal.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { duration } from "../../status/verdict/words.ts"
 import {
   agentOption,

@@ -1,5 +1,5 @@
-import type { StatusAnswer } from "../../status/report/answer.ts"
 import { gateFaultText } from "../../core/step/obstacle.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { paint } from "../colour.ts"
 
 export function hostLines({ status, host, age_ms }: StatusAnswer): readonly string[] {

@@ -1,6 +1,5 @@
 /** The lines of `quorumbeat status --all` that say when a service last ran on its successor. */
-import type { StatusAnswer } from "../../status/report/answer.ts"
-import type { SuccessorRun } from "../../status/report/answer.ts"
+import type { StatusAnswer, SuccessorRun } from "../../status/report/answer.ts"
 import { secondText } from "../../status/verdict/words.ts"
 import { labelled } from "../table.ts"
 

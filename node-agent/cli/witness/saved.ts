@@ -121,8 +121,10 @@ export async function followKeyRotation(url: string): Promise<void> {
 
 export function writeSaved(all: readonly SavedWitness[], file: string): void {
   const witnesses = all.map(({ url, publicKey, credential, cluster }) => ({
-    ...{ url, public_key: publicKey },
-    ...{ credential, cluster },
+    url,
+    public_key: publicKey,
+    credential,
+    cluster,
   }))
   orFail(`${file}: cannot be written`, () => {
     mkdirSync(dirname(file), { recursive: true })

@@ -3,6 +3,7 @@ import type { NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { ticketObstacles } from "../../status/preview/ticket-move.ts"
+import { siteReport } from "../../status/verdict/overview/site-report.ts"
 import type { ActiveConfiguration, Configured } from "../active-configuration.ts"
 import type { Answerer } from "../history/answers.ts"
 import { runDoctor } from "../history/doctor.ts"
@@ -12,7 +13,6 @@ import { PreflightAnswers } from "../preflight/questions.ts"
 import type { ServiceRunners } from "../services/runners.ts"
 import type { LocalApi } from "./local-api.ts"
 import { isRehearsing } from "./rehearsal.ts"
-import { siteReport } from "../../status/verdict/overview/site-report.ts"
 
 interface Parts {
   readonly setup: Omit<ControlSetup, keyof Configured>

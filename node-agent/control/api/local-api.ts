@@ -4,7 +4,7 @@
  * `GET /v1/status` asks the real-time process for its state, and returns the newest status with its age.
  * `POST /v1/commands` hands an operator's command to the ring in charge and waits for the answer.
  */
-import type { StatusAnswer } from "../../status/report/answer.ts"
+
 import { chmodSync, existsSync, rmSync } from "node:fs"
 import type { Server, ServerResponse } from "node:http"
 import { dirname, join } from "node:path"
@@ -24,21 +24,22 @@ import type { OperatorCommand } from "../../core/step/events.ts"
 import { createRuntimeDirectory } from "../../host/files/lease.ts"
 import { createHttpServer, type ReceivedRequest } from "../../host/http/http-server.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
+import type {
+  ActiveVirtualIps,
+  FailedStop,
+  Impairment,
+  StatusAnswer,
+  SuccessorRun,
+  UnboundHealthPort,
+} from "../../status/report/answer.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
-import type { UnboundHealthPort } from "../../status/report/answer.ts"
 import type { HistoryEntry } from "../history/history.ts"
-import type { SuccessorRun } from "../../status/report/answer.ts"
 import type { FromControl, StatusReport } from "../messages.ts"
-import type { UnprovedStop } from "../../status/report/answer.ts"
-import type { HostStatus } from "../../status/report/host-status.ts"
 import type { RunningConfiguration } from "../own-file.ts"
-import type { FailedStop } from "../../status/report/answer.ts"
-import type { Impairment } from "../../status/report/answer.ts"
 import { statusDelay } from "../status/reporter.ts"
 import { parseCommand } from "./command-schema.ts"
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "./instance-requests.ts"
 import { Router } from "./router.ts"
-import type { ActiveVirtualIps } from "../../status/report/answer.ts"
 
 /** Names the user who gave a command, percent-encoded. Only used for display. */
 export const userHeader = "quorumbeat-user"
@@ -46,7 +47,6 @@ export const userHeader = "quorumbeat-user"
 export const nodeHeader = "quorumbeat-node"
 
 export const apiSocketPath = (runtimeDirectory: string): string => join(runtimeDirectory, "agent.sock")
-
 
 /** In ms. An ordered message takes a few token rotations, and so does accepting a switchover. */
 const commandTimeout = 20_000

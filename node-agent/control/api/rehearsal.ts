@@ -6,8 +6,8 @@ import { rmSync } from "node:fs"
 import { connect, createServer } from "node:net"
 import { join } from "node:path"
 import { codeOf } from "../../../protocol/result.ts"
-import type { NodeStatus } from "../../status/report/status.ts"
 import type { StatusAnswer } from "../../status/report/answer.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 
 /** The part of a status that shows where services run. It is small enough to be polled over a WAN. */
 export interface Placements {

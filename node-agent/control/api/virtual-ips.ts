@@ -1,12 +1,12 @@
 /** The current virtual IPs of running services whose addresses depend on the node (SPEC C23). */
-import type { ActiveVirtualIps } from "../../status/report/answer.ts"
+
 import { zoned } from "../../../protocol/configuration/address.ts"
 import { virtualIpsOf } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { isScoped, serviceOn } from "../../../protocol/configuration/scope.ts"
 import { kinds } from "../../resources/kinds.ts"
+import type { ActiveVirtualIps } from "../../status/report/answer.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
-
 
 /** Another site does not report its owner, so only addresses that all its nodes have in common are listed. */
 export function activeVirtualIps(

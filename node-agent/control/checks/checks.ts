@@ -154,13 +154,11 @@ class CheckRunner {
           QUORUMBEAT_NODE: node.name,
           QUORUMBEAT_CHECK: name,
         },
-        ...{
-          isBare: user !== undefined,
-          deadline: undefined,
-          output,
-          timeLimit: timeout,
-          signal,
-        },
+        isBare: user !== undefined,
+        deadline: undefined,
+        output,
+        timeLimit: timeout,
+        signal,
       }),
     )
     file.drain()

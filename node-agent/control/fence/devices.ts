@@ -70,7 +70,8 @@ export class FenceDevices {
 
   /** Checks new and changed devices at once. The others keep what their checks have found. */
   configure(config: FenceConfig): void {
-    const [before, fences] = [this.#devices, config.fences ?? []]
+    const before = this.#devices
+    const fences = config.fences ?? []
     this.#config = config
     this.#devices = fences.map(
       (device) =>

@@ -2,7 +2,7 @@
  * Answers the health checks of load balancers on the `health_port` of each service (SPEC H23). The answers
  * contain no secrets, and no request changes anything.
  */
-import type { UnboundHealthPort } from "../../status/report/answer.ts"
+
 import type { Server, ServerResponse } from "node:http"
 import type { Socket } from "node:net"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -12,6 +12,7 @@ import { after, elapsed, type Millis, type ServiceName } from "../../../protocol
 import { readLease } from "../../host/files/lease.ts"
 import { createHttpServer, type ReceivedRequest } from "../../host/http/http-server.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
+import type { UnboundHealthPort } from "../../status/report/answer.ts"
 import type { StatusReport } from "../messages.ts"
 import { passes, type Role, replicaRoleOf } from "./paths.ts"
 
@@ -27,7 +28,6 @@ export interface HealthPortsOptions {
   /** Reports a request that failed because of an internal error. */
   readonly failed: (reason: string) => void
 }
-
 
 interface Listener {
   readonly service: ServiceName

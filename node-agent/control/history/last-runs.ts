@@ -4,12 +4,12 @@
  * A node misses what happens while it is away, or while it does not hear another site. So only the successor
  * itself can tell that a service has never run on it. For any other node, a missing run is unknown.
  */
-import type { SuccessorRun } from "../../status/report/answer.ts"
+
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { WallTime } from "../../../protocol/units.ts"
+import type { SuccessorRun } from "../../status/report/answer.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
 import type { HistoryEntry } from "./history.ts"
-
 
 /** A line of the history file that is not shown: the service was seen running at another site. */
 export interface SiteRun {

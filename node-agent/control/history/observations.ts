@@ -62,7 +62,8 @@ export class Observer {
     const members = seen.status.ring?.members
     this.#gather ??= seen.fresh.find(({ event }) => event === "gather")
     if (members === undefined) return []
-    const [lost, line] = [this.#members.filter((node) => !members.includes(node)), this.#gather]
+    const lost = this.#members.filter((node) => !members.includes(node))
+    const line = this.#gather
     this.#members = members
     this.#gather = undefined
     return lost.flatMap((node) => {

@@ -123,7 +123,8 @@ function startOf(line: LogLine, origin: Origin | undefined, { all, config }: Sta
   const steps =
     kind === "node" ? nodeSteps(name, lines, begun) : siteSteps(name, configured?.ticket ?? "", lines)
   return {
-    ...{ service, line },
+    service,
+    line,
     loss: { kind, name, heard_at_ms: lost.heardAt, promised_ms: promised },
     steps: [...steps.filter(({ at_ms }) => at_ms <= begun.at).toSorted((a, b) => a.at_ms - b.at_ms), ...own],
   }

@@ -1,8 +1,8 @@
 /** The metrics of a node, from its newest status. Pure. */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { Metric, Sample } from "../../../protocol/exposition.ts"
-import type { NodeStatus } from "../../status/report/status.ts"
 import type { HostStatus } from "../../status/report/host-status.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import { type Counters, type RoundTrips, roundTripBounds } from "./counters.ts"
 
 export interface MetricSources {

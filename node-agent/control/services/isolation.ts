@@ -135,7 +135,8 @@ export class Isolation {
   async #probe(link: number): Promise<{ readonly device: string; readonly isReaching: boolean } | undefined> {
     const library = await loadNative()
     const links = this.#links()
-    const [own, status] = [links[link - 1], this.#status]
+    const own = links[link - 1]
+    const status = this.#status
     if (library.kind === "error" || own === undefined || status === undefined) return undefined
     const interfaceOf = (address: string) =>
       holdersOf(library.value, address).find(({ on }) => !on.isLoopback)?.on

@@ -100,7 +100,10 @@ export class PointerKeeper {
       // Only the lease file grants the right.
       right: { epoch, deadline: adjustedInstant(0) },
       verb: isResumed && this.#recordedEpoch() === epoch ? "check" : "set",
-      ...{ began: now, due: now, failures: { set: 0, check: 0 }, doubt: undefined },
+      began: now,
+      due: now,
+      failures: { set: 0, check: 0 },
+      doubt: undefined,
       standing: "pending",
       reason: now < this.#pause.until ? this.#pause.reason : "no answer yet",
     }
@@ -140,7 +143,8 @@ export class PointerKeeper {
   async #work(): Promise<void> {
     const { pointer, times, changed } = this.#options
     this.#missing = pointer.precheck?.()
-    const [duty, now] = [this.#duty, clock()]
+    const duty = this.#duty
+    const now = clock()
     if (now >= this.#pause.until) {
       if (duty !== undefined && duty.due <= now) await this.#attempt(duty)
       // A probe may be slow, and must not hold up a repair.

@@ -1,5 +1,5 @@
 /** Holds a runner for each service that may run on this node, and applies configuration changes to them. */
-import type { Impairment } from "../../status/report/answer.ts"
+
 import { isSameService } from "../../../protocol/configuration/change/change.ts"
 import { hasPrograms } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type {
@@ -12,12 +12,12 @@ import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { dependentsOf } from "../../../protocol/configuration/stop-times.ts"
 import { type ServiceName, serviceName } from "../../../protocol/units.ts"
 import type { FoundService } from "../../core/step/events.ts"
-import type { Obstacle } from "../../core/step/obstacle.ts"
 import { isClusterAddress } from "../../host/files/address-record.ts"
 import { leaseFilePath } from "../../host/files/lease.ts"
 import type { Leftover } from "../../host/programs/leftovers.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { UnitGuards } from "../../resources/systemd/guards.ts"
+import type { Impairment } from "../../status/report/answer.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
 import type { InstanceAnswer, InstanceRequest } from "../api/instance-requests.ts"
 import type { Log } from "../log-writer.ts"
@@ -44,7 +44,6 @@ export interface RunnersOptions {
   readonly log: Log
   readonly emit: (event: ControlEvent) => void
 }
-
 
 export class ServiceRunners {
   readonly isolation: Isolation

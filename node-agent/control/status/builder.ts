@@ -3,9 +3,9 @@
  * time of the order of nodes times services, so they are computed when they are first read.
  */
 import type { NodeState } from "../../core/state.ts"
+import type { UnprovedStop } from "../../status/report/answer.ts"
 import { lazyStatusOf } from "../../status/report/status.ts"
 import type { StateReport, StatusReport } from "../messages.ts"
-import type { UnprovedStop } from "../../status/report/answer.ts"
 import { applyChanges } from "./state-copy.ts"
 import { unprovedStops } from "./unproved-stops.ts"
 

@@ -8,8 +8,8 @@ import { after, earliest, elapsed, type Instant, instant, millis } from "../../.
 import type { NodeState } from "../../core/state.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
-import type { ControlLink } from "../link.ts"
 import type { HostStatus } from "../../status/report/host-status.ts"
+import type { ControlLink } from "../link.ts"
 import { isSameRest, type Rest, restOf } from "./rest.ts"
 import { encodeChanges, type Parts, replacedParts } from "./state-copy.ts"
 

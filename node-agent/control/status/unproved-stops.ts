@@ -14,7 +14,8 @@ export function unprovedStops(node: NodeState): readonly UnprovedStop[] {
   const away = config.nodes.filter(({ id, site }) => site === self.site && !view.members.includes(id))
   if (away.length === 0) return []
   const all = config.nodes.map(({ id }) => id)
-  const [here, everywhere] = [stoppedOn(node, view.members), stoppedOn(node, all)]
+  const here = stoppedOn(node, view.members)
+  const everywhere = stoppedOn(node, all)
   const without = away.map(({ id, name }) => {
     return {
       name,

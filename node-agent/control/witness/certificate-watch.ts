@@ -6,8 +6,8 @@
  */
 import type { Result } from "../../../protocol/result.ts"
 import { type CertificateExpiry, dateText } from "../../host/http/certificate-expiry.ts"
-import type { PostFault } from "../../status/report/witness-faults.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
+import type { PostFault } from "../../status/report/witness-faults.ts"
 
 export interface CertificateWatchOptions {
   /** Resolves with `undefined` if the dates do not matter: for plain HTTP, and for a pinned certificate. */

@@ -9,12 +9,12 @@ import { sealedLists } from "../../../protocol/witness/envelope.ts"
 import type { ReportedOverview } from "../../../protocol/witness/reported-overview.ts"
 import { encodeSummary, postBytesMax, type Summary } from "../../../protocol/witness/summaries.ts"
 import { packedOutline } from "../../host/witness/outline.ts"
+import type { StatusAnswer } from "../../status/report/answer.ts"
 import { overviewToReport } from "../../status/verdict/overview/reported.ts"
 import { shortened } from "../../status/verdict/shortened.ts"
 import type { Verdict } from "../../status/verdict/verdict.ts"
 import { judge } from "../../status/verdict/verdict.ts"
 import { ageOf, type LocalApi } from "../api/local-api.ts"
-import type { StatusAnswer } from "../../status/report/answer.ts"
 import { redactedEvent, redactedStatus } from "./redaction.ts"
 
 /** A larger document gets no verdict, so that it stays far below the limit of a post. */

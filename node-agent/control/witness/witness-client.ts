@@ -4,7 +4,6 @@
  * arrives later is passed on too, because a lease is measured from when its claim was sent.
  */
 
-import type { WitnessFault } from "../../status/report/witness-faults.ts"
 import { existsSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
@@ -25,14 +24,12 @@ import type { NodeKey } from "../../host/files/key.ts"
 import { addressFileName } from "../../host/http/addresses.ts"
 import { mayNeedAuthority } from "../../host/http/certificate-fault.ts"
 import type { FirstHop, SourceChoice } from "../../host/http/dialer.ts"
-import type { PostFault } from "../../status/report/witness-faults.ts"
 import { type HttpAnswer, HttpClient } from "../../host/http/http-post.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import { isPinned } from "../../host/witness/certificate-pin.ts"
 import { Documents } from "../../host/witness/documents.ts"
-import type { ReplyFault } from "../../status/report/witness-faults.ts"
 import { edgeFault } from "../../host/witness/edge-fault.ts"
-import type { EdgeFault } from "../../status/report/witness-faults.ts"
+import type { EdgeFault, WitnessFault } from "../../status/report/witness-faults.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEffect, ControlEvent } from "../messages.ts"
 import { AnswerTimes } from "./answer-times.ts"

@@ -81,7 +81,8 @@ function keepsWorkingPath(node: ChangeState, next: ClusterConfig, peer: NodeConf
 }
 
 function linksThatStay(node: ChangeState, next: ClusterConfig, peer: NodeConfig): readonly Link[] {
-  const [self, previous] = [next.nodes.find(({ id }) => id === node.self.id), node.peers.get(peer.id)?.node]
+  const self = next.nodes.find(({ id }) => id === node.self.id)
+  const previous = node.peers.get(peer.id)?.node
   if (self === undefined || previous === undefined) return []
   const after = linksBetween(self, peer)
   const known = node.links.peers.get(peer.id)?.links ?? []

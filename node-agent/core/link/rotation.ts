@@ -281,7 +281,12 @@ export function onRingKeysChanged(step: LinksStep, keys: RingKeys): void {
     ? { has: union(rotation.has, own.has), sends: union(rotation.sends, own.sends) }
     : { ...own, leftOut: [] }
   update(node, {
-    ...{ ...progress, keys, isChanging: false, wanted: undefined, problem: undefined, request: undefined },
+    ...progress,
+    keys,
+    isChanging: false,
+    wanted: undefined,
+    problem: undefined,
+    request: undefined,
     nextTelling: ownTurn(node, now),
     pausedUntil: after(now, stepPause),
   })

@@ -20,9 +20,11 @@ export function isActivationEpoch(text: string): boolean {
 /** Negative if `a` is lower. Compares number by number from the left; a missing number is treated as 0. */
 export function compareActivations(a: string, b: string): number {
   if (a === b) return 0
-  const [left, right] = [numbersOf(a), numbersOf(b)]
+  const left = numbersOf(a)
+  const right = numbersOf(b)
   for (let index = 0; index < Math.max(left.length, right.length); index += 1) {
-    const [one, other] = [left[index] ?? 0n, right[index] ?? 0n]
+    const one = left[index] ?? 0n
+    const other = right[index] ?? 0n
     if (one !== other) return one < other ? -1 : 1
   }
   return 0

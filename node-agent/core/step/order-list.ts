@@ -63,7 +63,8 @@ function textOf(order: Order): string {
 export function ordersDigest(orders: readonly Order[]): string {
   if (orders.length === 0) return ""
   const text = orders.map(textOf).join()
-  let [low, high] = [0x811c9dc5, 0x9e3779b9]
+  let low = 0x811c9dc5
+  let high = 0x9e3779b9
   for (let index = 0; index < text.length; index++) {
     low = Math.imul(low ^ text.charCodeAt(index), 0x01000193)
     high = Math.imul(high ^ low ^ (high >>> 15), 0x85ebca6b)

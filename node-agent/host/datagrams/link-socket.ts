@@ -9,9 +9,15 @@ import { unzoned } from "../../../protocol/configuration/address.ts"
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { attempt, codeOf } from "../../../protocol/result.ts"
 import type { LinkId } from "../../core/step/events.ts"
-import type { InterfaceId } from "../kernel/interface-watch.ts"
-import { filterSocket, type NativeSend, nativeSend, openNativeSocket, socketBufferBytes } from "./native-socket.ts"
 import type { SocketOption } from "../../status/report/host-status.ts"
+import type { InterfaceId } from "../kernel/interface-watch.ts"
+import {
+  filterSocket,
+  type NativeSend,
+  nativeSend,
+  openNativeSocket,
+  socketBufferBytes,
+} from "./native-socket.ts"
 import type { FilterProgram } from "./socket-filter.ts"
 import type { UdpOptions } from "./udp.ts"
 

@@ -4,12 +4,13 @@
  *
  * Only creating and binding the socket must succeed. Each option is tried, read back and reported.
  */
-import type { SocketOption } from "../../status/report/host-status.ts"
+
 import { closeSync } from "node:fs"
 import { isIPv6 } from "node:net"
 import { ipv6Groups } from "../../../protocol/configuration/address.ts"
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { attempt } from "../../../protocol/result.ts"
+import type { SocketOption } from "../../status/report/host-status.ts"
 import { indexOfName } from "../kernel/interface.ts"
 import type { InterfaceId } from "../kernel/interface-watch.ts"
 import { int32, type Native, NativeFailure } from "../kernel/native.ts"
@@ -25,7 +26,6 @@ export interface SocketSettings {
   /** Receive only from this peer. Another socket with the same address receives from everyone else. */
   readonly peer?: UdpAddress
 }
-
 
 export interface NativeSocket {
   readonly descriptor: number

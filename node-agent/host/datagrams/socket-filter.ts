@@ -11,7 +11,11 @@ export type FilterProgram = Buffer
 
 export const instructionBytes = 8
 
-const [loadWord, loadHalf, jumpEqual, jumpGreater, returnConstant] = [0x20, 0x28, 0x15, 0x25, 0x06]
+const loadWord = 0x20
+const loadHalf = 0x28
+const jumpEqual = 0x15
+const jumpGreater = 0x25
+const returnConstant = 0x06
 /** Offsets are relative to the UDP header, or to the IP header if this constant (SKF_NET_OFF) is added. */
 const networkHeader = 0xfff0_0000
 const udpHeader = 8

@@ -7,7 +7,7 @@
  * common socket, because routers may translate ports. Without the C library there are only common sockets and
  * no kernel filters.
  */
-import type { ForeignSender } from "../../status/report/host-status.ts"
+
 import { formatUdpAddress } from "../../../protocol/configuration/address.ts"
 import type { ClusterConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { clusterTagOf, parseHeader } from "../../../protocol/frames/datagram.ts"
@@ -15,6 +15,7 @@ import { datagramBytesMax } from "../../../protocol/frames/frame.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { type AdjustedInstant, elapsed, type NodeId } from "../../../protocol/units.ts"
 import type { LinkId } from "../../core/step/events.ts"
+import type { ForeignSender } from "../../status/report/host-status.ts"
 import type { InterfaceId } from "../kernel/interface-watch.ts"
 import type { Native } from "../kernel/native.ts"
 import { sourceKey, sourcesOf } from "./addresses.ts"
@@ -35,7 +36,6 @@ export interface SourcesOptions extends UdpOptions {
   readonly filter: (program: FilterProgram | undefined) => void
   readonly reply: (to: UdpAddress, bytes: Uint8Array) => void
 }
-
 
 interface Source {
   readonly address: UdpAddress

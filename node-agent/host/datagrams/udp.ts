@@ -4,21 +4,20 @@
  * `LinkSocket` owns the socket of a link and sends. `Sources` knows which peers may send over the link, and
  * limits what each of them can cost.
  */
-import type { SocketReport } from "../../status/report/host-status.ts"
+
 import { formatUdpAddress } from "../../../protocol/configuration/address.ts"
 import type { ClusterConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { attempt, reasonOf } from "../../../protocol/result.ts"
 import type { AdjustedInstant, NodeId } from "../../../protocol/units.ts"
 import type { LogFields, LogLevel } from "../../core/step/effects.ts"
 import type { LinkId } from "../../core/step/events.ts"
+import type { ForeignSender, SocketReport } from "../../status/report/host-status.ts"
 import { InterfaceWatch } from "../kernel/interface-watch.ts"
 import type { Native } from "../kernel/native.ts"
 import { destinationKey, destinationsOf } from "./addresses.ts"
 import type { Floods } from "./intake.ts"
 import { LinkSocket } from "./link-socket.ts"
-import type { SocketOption } from "../../status/report/host-status.ts"
 import { Sources } from "./sources.ts"
-import type { ForeignSender } from "../../status/report/host-status.ts"
 
 export interface UdpOptions {
   readonly config: ClusterConfig
@@ -47,7 +46,6 @@ export interface UdpCounters {
   readonly shed: number
   readonly reopened: number
 }
-
 
 interface Link {
   /** Changes when a live configuration change renumbers the link. */

@@ -57,8 +57,10 @@ export const nodeCipher: Cipher = {
 
 /** From openssl/evp.h. */
 const success = 1
-const [decrypt, encrypt] = [0, 1]
-const [getTag, setTag] = [0x10, 0x11]
+const decrypt = 0
+const encrypt = 1
+const getTag = 0x10
+const setTag = 0x11
 
 /** The context lives as long as the process. Each datagram sets its key and nonce, which resets it. */
 function evpCipher(declare: Native["declare"]): Cipher {

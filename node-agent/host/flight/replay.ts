@@ -123,7 +123,8 @@ function differencesOf(
   effects: readonly NodeEffect[],
   sealed: readonly Uint8Array[],
 ): readonly Found[] {
-  const [then, now] = [decisionsIn(recorded.effects), decisionsIn(effects)]
+  const then = decisionsIn(recorded.effects)
+  const now = decisionsIn(effects)
   const kinds = (list: readonly { readonly kind: string }[]): string =>
     list.map(({ kind }) => kind).join(", ") || "nothing"
   if (kinds(then) !== kinds(now))
@@ -136,7 +137,8 @@ function differencesOf(
     .filter(({ what }) => what !== "answer-operator.result.remarks")
   const frames = (bodies: readonly Uint8Array[]): string =>
     bodies.map((body) => Buffer.from(body).toString("hex")).join(" ")
-  const [sealedThen, sealedNow] = [frames(recorded.sealed), frames(sealed)]
+  const sealedThen = frames(recorded.sealed)
+  const sealedNow = frames(sealed)
   if (sealedThen === sealedNow) return fields
   return [...fields, { what: "content of datagrams", recorded: sealedThen, found: sealedNow }]
 }
@@ -161,7 +163,8 @@ function fieldDifferences(path: string, then: unknown, now: unknown): readonly F
       fieldDifferences(Array.isArray(then) ? `${path}[]` : `${path}.${name}`, then[name], now[name]),
     )
   }
-  const [recorded, found] = [JSON.stringify(then) ?? "nothing", JSON.stringify(now) ?? "nothing"]
+  const recorded = JSON.stringify(then) ?? "nothing"
+  const found = JSON.stringify(now) ?? "nothing"
   return recorded === found ? [] : [{ what: path, recorded, found }]
 }
 

@@ -237,7 +237,8 @@ class Reader {
   }
 
   #sending(): Sending {
-    const [to, slot] = [nodeId(this.#short()), this.#byte()]
+    const to = nodeId(this.#short())
+    const slot = this.#byte()
     return { kind: "send", to, ...this.#datagram(), ...(slot === noSlot ? {} : { slot }) }
   }
 

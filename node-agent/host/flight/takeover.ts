@@ -59,7 +59,10 @@ export function lastTakeover(record: FlightRecord, service: string, until: Insta
       if (isNew && known !== undefined && assignment.owner !== known.owner) {
         found = {
           from: known.owner === undefined ? undefined : nameOf(known.owner),
-          ...{ to: nameOf(assignment.owner), epoch: assignment.epoch, view, assignedAt: at },
+          to: nameOf(assignment.owner),
+          epoch: assignment.epoch,
+          view,
+          assignedAt: at,
           ...(known.owner === undefined || left === undefined
             ? { left: undefined, lastHeard: undefined }
             : { left, lastHeard: heard.get(known.owner) }),

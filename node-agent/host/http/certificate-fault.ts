@@ -1,7 +1,7 @@
 /** Problems with a server's certificate, each with a code for the status and a message for the operator. */
-import type { CertificateFault } from "../../status/report/witness-faults.ts"
-import { codeOf } from "../../../protocol/result.ts"
 
+import { codeOf } from "../../../protocol/result.ts"
+import type { CertificateFault } from "../../status/report/witness-faults.ts"
 
 /** Begins the subjectAltName URI by which a witness key vouches for a self-signed certificate. */
 export const witnessUriPrefix = "urn:quorumbeat:witness:"

@@ -11,12 +11,12 @@ import { connect, isIP, type LookupFunction, type Socket } from "node:net"
 import type { SecureContext } from "node:tls"
 import packageJson from "../../../package.json" with { type: "json" }
 import { err, ok, type Result } from "../../../protocol/result.ts"
+import type { PostFault } from "../../status/report/witness-faults.ts"
 import { wallNow } from "../kernel/clock.ts"
 import { AddressBook } from "./addresses.ts"
 import { type CertificateExpiry, chainOf, expiryOf } from "./certificate-expiry.ts"
 import { mayNeedAuthority, witnessUriPrefix } from "./certificate-fault.ts"
 import { faultOf } from "./faults.ts"
-import type { PostFault } from "../../status/report/witness-faults.ts"
 import { http, tls } from "./node-http.ts"
 import {
   hostOf,

@@ -1,10 +1,8 @@
 /** Why a request got no response, as one word for the status. */
-import type { PostFault } from "../../status/report/witness-faults.ts"
+
 import { codeOf } from "../../../protocol/result.ts"
+import type { PostFault } from "../../status/report/witness-faults.ts"
 import { certificateFault } from "./certificate-fault.ts"
-import type { CertificateFault } from "../../status/report/witness-faults.ts"
-
-
 
 export function faultOf(cause: unknown): PostFault {
   const fault = certificateFault(cause)

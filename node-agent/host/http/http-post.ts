@@ -9,6 +9,7 @@ import type { ClientRequest, IncomingMessage } from "node:http"
 import type { LookupFunction, Socket } from "node:net"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { type AdjustedInstant, after, type Millis } from "../../../protocol/units.ts"
+import type { PostFault } from "../../status/report/witness-faults.ts"
 import { monotonicNow } from "../kernel/clock.ts"
 import type { CertificateExpiry } from "./certificate-expiry.ts"
 import {
@@ -21,7 +22,6 @@ import {
   userAgent,
 } from "./dialer.ts"
 import { faultOf } from "./faults.ts"
-import type { PostFault } from "../../status/report/witness-faults.ts"
 import { http } from "./node-http.ts"
 import { Pool, timeLeft } from "./pool.ts"
 

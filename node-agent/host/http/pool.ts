@@ -3,9 +3,9 @@
  */
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { type AdjustedInstant, elapsed } from "../../../protocol/units.ts"
+import type { PostFault } from "../../status/report/witness-faults.ts"
 import { monotonicNow } from "../kernel/clock.ts"
 import type { Connection, Dialer } from "./dialer.ts"
-import type { PostFault } from "../../status/report/witness-faults.ts"
 
 // All times are in ms.
 const openingTimeout = 20_000

@@ -66,7 +66,13 @@ export class Caller {
     const { host, port, secret } = this.#invitation
     return new Promise((resolve) => {
       const options = {
-        ...{ ...sealed, host, port, method, path, timeout, agent: false },
+        ...sealed,
+        host,
+        port,
+        method,
+        path,
+        timeout,
+        agent: false,
         pskCallback: () => ({ psk: Buffer.from(secret), identity: this.#identity }),
         // The pre-shared key replaces the certificate.
         checkServerIdentity: () => undefined,

@@ -10,16 +10,16 @@
  * - Only mapped files are locked, when they are touched, so that program text stays in memory. V8 aborts when
  *   `madvise` fails on a locked page, so the heap is not locked. A machine without swap keeps it in memory.
  */
-import type { RealtimeItem } from "../../status/report/host-status.ts"
+
 import { openSync, readdirSync, readFileSync, writeSync } from "node:fs"
 import { stat } from "node:fs/promises"
 import { setPriority } from "node:os"
 import { attempt } from "../../../protocol/result.ts"
+import type { RealtimeItem } from "../../status/report/host-status.ts"
 import { kernelTick } from "./clock.ts"
 import type { Native, NativeFunction } from "./native.ts"
 
 export type Scheduling = "fifo" | "nice" | "plain"
-
 
 export interface RealtimeReport {
   readonly got: Scheduling

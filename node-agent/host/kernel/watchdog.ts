@@ -9,16 +9,15 @@
  * hangs, the device fires, which is the intended result.
  */
 
-import type { WatchdogReport } from "../../status/report/host-status.ts"
 import { close, constants, openSync, write, writeSync } from "node:fs"
 import type { WatchdogConfig } from "../../../protocol/configuration/cluster.ts"
 import { attempt, codeOf, reasonOf } from "../../../protocol/result.ts"
 import type { Millis } from "../../../protocol/units.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import type { NodeEvent } from "../../core/step/events.ts"
+import type { WatchdogReport } from "../../status/report/host-status.ts"
 import { int32, type Native } from "./native.ts"
 import { described, lacksWatchdog, loadSoftdog } from "./watchdog-device.ts"
-
 
 export interface WatchdogOptions {
   readonly native: Native | undefined

@@ -99,7 +99,9 @@ export class PlaceReader {
     const end = coveredFrom + block.readUInt32BE(8)
     if (end < headerBytes || end > block.length) return []
     if (crc32(block.subarray(coveredFrom, end)) !== block.readUInt32BE(4)) return []
-    const [start, first, count] = [block.readUInt32BE(12), block.readUIntBE(16, 6), block.readUInt16BE(22)]
+    const start = block.readUInt32BE(12)
+    const first = block.readUIntBE(16, 6)
+    const count = block.readUInt16BE(22)
     // Frames found by the first read may be arbitrarily old.
     if (!this.#hasRead) this.#next = first + count
     else if (this.#start !== start) this.#next = 0

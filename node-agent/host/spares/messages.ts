@@ -58,7 +58,8 @@ export class MessageReader {
     while (this.#rest.length >= headerBytes) {
       const end = headerBytes + this.#rest.readUInt16BE()
       if (this.#rest.length < end) return
-      const [mark, content] = [this.#rest[2], this.#rest.subarray(headerBytes, end)]
+      const mark = this.#rest[2]
+      const content = this.#rest.subarray(headerBytes, end)
       this.#rest = this.#rest.subarray(end)
       this.#received(
         mark === reportMark

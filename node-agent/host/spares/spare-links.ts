@@ -2,8 +2,7 @@
  * The serial lines and shared disks of a node (SPEC SL): starts a process for each and passes frames to it.
  * Nothing here waits for a device. Frames that a process does not accept are dropped, as on any link.
  */
-import type { DiskTrouble } from "../../status/report/host-status.ts"
-import type { SpareLinkReport } from "../../status/report/host-status.ts"
+
 import { type ChildProcess, spawn } from "node:child_process"
 import { Duplex } from "node:stream"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -11,6 +10,7 @@ import { diskTimeMax, formatSpareLink, spareTimings } from "../../../protocol/co
 import type { NodeId } from "../../../protocol/units.ts"
 import type { LogFields, LogLevel } from "../../core/step/effects.ts"
 import type { UnfitLink } from "../../core/step/events.ts"
+import type { DiskTrouble, SpareLinkReport } from "../../status/report/host-status.ts"
 import { encodeMessage, MessageReader, type SpareSetup } from "./messages.ts"
 
 export interface SpareLinksOptions {
@@ -22,8 +22,6 @@ export interface SpareLinksOptions {
   readonly received: (link: number, bytes: Uint8Array) => void
   readonly log: (level: LogLevel, event: string, fields: LogFields) => void
 }
-
-
 
 const spareSubcommand = "spare-link"
 export const spareDescriptor = 3
@@ -225,8 +223,12 @@ function setupsOf(config: ClusterConfig, { self, scheduling }: SpareLinksOptions
     if (node === undefined || spare.kind === "none") return []
     const others = config.nodes.filter(({ id, site }) => id !== self && site === node.site)
     const setup: SpareSetup = {
-      ...{ kind: spare.kind, device: spare.device, baud: spare.kind === "serial" ? spare.baud : 0 },
-      ...{ cluster: config.name, self, scheduling },
+      kind: spare.kind,
+      device: spare.device,
+      baud: spare.kind === "serial" ? spare.baud : 0,
+      cluster: config.name,
+      self,
+      scheduling,
       peers: others.filter(({ spares = [] }) => spares[index]?.kind === "disk").map(({ id }) => id),
     }
     const link = node.links.length + index

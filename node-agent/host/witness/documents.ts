@@ -2,7 +2,7 @@
  * Signs this node's summaries for the witness and verifies the replies (SPEC W5). A reply is valid only if
  * the configured witness signed it for this cluster as the answer to one of this node's own summaries.
  */
-import type { ReplyFault } from "../../status/report/witness-faults.ts"
+
 import { CompactSign, compactVerify, errors, importJWK } from "jose"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
@@ -18,8 +18,8 @@ import {
   summaryType,
   witnessKeyId,
 } from "../../../protocol/witness/summaries.ts"
+import type { ReplyFault } from "../../status/report/witness-faults.ts"
 import type { NodeKey } from "../files/key.ts"
-
 
 export class Documents {
   /** Public key with which replies are verified. */

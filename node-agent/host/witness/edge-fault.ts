@@ -18,4 +18,3 @@ export function edgeFault({ status, headers, body }: HttpAnswer): EdgeFault | un
   if (number === 1010) return "cloudflare-challenge"
   return [1005, 1006, 1007, 1008, 1009, 1015, 1020].includes(number) ? "cloudflare-blocked" : undefined
 }
-

@@ -60,7 +60,8 @@ const dnf: Format = {
   },
   index(folder, staging, key) {
     run("createrepo_c", ["--no-database", "--general-compress-type=gz", "--outputdir", staging, folder])
-    const [from, to] = [join(staging, "repodata"), join(folder, "repodata")]
+    const from = join(staging, "repodata")
+    const to = join(folder, "repodata")
     sign(key, "--detach-sign", join(from, "repomd.xml"), join(from, "repomd.xml.asc"))
     // zypper looks for the key here.
     writeFileSync(join(from, "repomd.xml.key"), publicKey(key))

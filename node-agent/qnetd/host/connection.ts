@@ -145,8 +145,11 @@ export class Connection {
     const { certificate, isCertificateRequired } = this.#options
     const server = tls.createServer(
       {
-        ...{ cert: certificate?.certificate, key: certificate?.key, ca: certificate?.clientAuthority },
-        ...{ requestCert: isCertificateRequired, rejectUnauthorized: isCertificateRequired },
+        cert: certificate?.certificate,
+        key: certificate?.key,
+        ca: certificate?.clientAuthority,
+        requestCert: isCertificateRequired,
+        rejectUnauthorized: isCertificateRequired,
       },
       (secured) => {
         if (isCertificateRequired && !this.#isOfCluster(secured)) return this.close("wrong-certificate")

@@ -37,13 +37,19 @@ export async function trialPost(
     log: () => undefined,
   })
   const summary: Summary = {
-    ...{ cluster, site, node: nodeId(node), incarnation: incarnation(0), challenge: "" },
+    cluster,
+    site,
+    node: nodeId(node),
+    incarnation: incarnation(0),
+    challenge: "",
     // The reply repeats the counter, so an earlier reply does not pass.
     counter: Math.floor(wallNow()),
     configuration: { version, checksum, active: version },
     view: undefined,
     state: { voice: "not-held", tickets: [], nodes: [], services: [], posting: "each" },
-    ...{ events: [], highest: [], claims: [] },
+    events: [],
+    highest: [],
+    claims: [],
   }
   const began = monotonicNow()
   await client.post({ kind: "post-summary", post: 1, summary, timeout: after(began, timeout) })

@@ -159,9 +159,19 @@ function introduced(session: Session, request: Extract<Request, { kind: "init" }
   if (!isHeartbeat(heartbeat)) return refused(errorCodes.invalidHeartbeat)
   if (algorithm === "test") return refused(errorCodes.unsupportedAlgorithm)
   const device: Device = {
-    ...{ cluster: session.cluster, node, algorithm, heartbeat, tieBreaker, ring },
-    ...{ keepsActivePartition: false, configured: [], version: undefined, members: undefined },
-    ...{ heuristics: "undefined", quorate: false, answered: undefined },
+    cluster: session.cluster,
+    node,
+    algorithm,
+    heartbeat,
+    tieBreaker,
+    ring,
+    keepsActivePartition: false,
+    configured: [],
+    version: undefined,
+    members: undefined,
+    heuristics: "undefined",
+    quorate: false,
+    answered: undefined,
     // A process numbers its messages from 1, across connections: PREINIT, perhaps STARTTLS, and INIT.
     isFirstConnection: request.sequence === (session.isSecure ? 3 : 2),
   }

@@ -65,7 +65,11 @@ export class NameServer implements Zone {
         const status = await this.#context
           .run({
             ...this.#update([...unchanged, ...this.#changes(wanted)]),
-            ...{ verb: "start", action: "point", right, signal, timeLimit: this.config.startTimeout },
+            verb: "start",
+            action: "point",
+            right,
+            signal,
+            timeLimit: this.config.startTimeout,
             onLine: (line) => printed.push(line),
           })
           .catch(failedIn(`update at ${this.#title}`))

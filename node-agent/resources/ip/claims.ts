@@ -133,7 +133,8 @@ class Listener {
 
   /** Hands the queued claims to their watches. */
   read(): void {
-    const [packet, at] = [this.#packet, this.#layout]
+    const packet = this.#packet
+    const at = this.#layout
     for (let count = 0; count < packetsMax; count += 1) {
       const length = this.#next()
       if (length === undefined) return

@@ -22,7 +22,8 @@ const rehearsedAt = new Map<"ipv4" | "ipv6", AdjustedInstant>()
 /** Does nothing if an address of the same family was rehearsed recently. Throws `NativeFailure`. */
 export function rehearse(native: Native, like: NetworkInterface, ip: PrefixedAddress): void {
   const family = ip.address.includes(":") ? "ipv6" : "ipv4"
-  const [before, now] = [rehearsedAt.get(family), monotonicNow()]
+  const before = rehearsedAt.get(family)
+  const now = monotonicNow()
   if (before !== undefined && elapsed(before, now) < rehearsalInterval) return
   rehearsedAt.set(family, now)
   const nowhere = { ...like, index: 0 }

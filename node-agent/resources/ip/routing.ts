@@ -98,7 +98,8 @@ export function reversePathOf(
     device
   const outside = routeTo(native, anywhere(address))
   return {
-    ...{ device, filter },
+    device,
+    filter,
     back: {
       neighbours: isPreferred ? nameOf(network) : device,
       others: outside === undefined && isPreferred ? nameOf(network) : nameOf(outside),

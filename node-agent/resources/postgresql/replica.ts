@@ -217,7 +217,8 @@ export class PostgresqlReplica implements ReplicaResource {
         return itsEpoch === this.#epoch ? [{ name: node, ...reached }] : []
       })
       const [, flush = "", insert = "", segment] = rows.find(([name]) => name === "") ?? []
-      const [flushed, inserted] = [parsePosition(flush), parsePosition(insert)]
+      const flushed = parsePosition(flush)
+      const inserted = parsePosition(insert)
       const markable = markableOf({ flushed, inserted, segmentBytes: Number(segment) })
       return { offset: flushed, replicas, markable, identity: readControlFile(this.#instance.data).system }
     })

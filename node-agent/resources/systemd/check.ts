@@ -38,7 +38,8 @@ export async function checkUnit(
     )
   const problem = `${unit} is enabled: systemd would start it at boot without asking the cluster; run \`systemctl disable ${unit}\``
   const isEnabled = main.UnitFileState === "enabled" && main.Id === unit
-  const [slowStart, slowStop] = [slowStartOf(config, group), slowStopOf(config, group)]
+  const slowStart = slowStartOf(config, group)
+  const slowStop = slowStopOf(config, group)
   const dangers = (await unmanagedMounts(run, group, resources)).map(
     (mount) =>
       `${unit} pulls in ${mount}, which stays mounted on the old node after a move; make it an earlier resource of the service (--unit ${mount} --unit ${unit})`,

@@ -40,7 +40,8 @@ export function findingOnOwner(group: UnitGroup, processes: Processes): Finding 
 export function findingOnStandby(group: UnitGroup, processes: Processes): Finding {
   // systemd will skip the queued start of a guarded unit.
   const settled = (unit: Unit): Unit => (isGuarded(unit) ? { ...unit, Job: "" } : unit)
-  const [main, members] = [settled(group.main), group.members.map(settled)]
+  const main = settled(group.main)
+  const members = group.members.map(settled)
   const isUp = (unit: Unit): boolean =>
     isActive(unit) || unit.ActiveState === "activating" || (isInactive(unit) && hasJob(unit))
   if ([main, ...members].some(isUp)) return { kind: "running" }

@@ -312,7 +312,8 @@ export class WorldReplicas {
 
   #isCut(from: NodeId, to: NodeId): boolean {
     if (this.cuts.has(`${from}>${to}`)) return true
-    const [sender, receiver] = [this.#hosts.get(from), this.#hosts.get(to)]
+    const sender = this.#hosts.get(from)
+    const receiver = this.#hosts.get(to)
     return this.sharesNetwork && !!sender && !!receiver && this.#world.isCut(sender, receiver)
   }
 

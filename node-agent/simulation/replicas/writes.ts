@@ -25,7 +25,8 @@ export function contains(data: Data, part: Data): boolean {
 /** The common prefix of both. */
 export function common(a: Data, b: Data): Data {
   const length = Math.min(lengthOf(a), lengthOf(b))
-  let [left, right] = [cutTo(a, length), cutTo(b, length)]
+  let left = cutTo(a, length)
+  let right = cutTo(b, length)
   while (left !== right) [left, right] = [left?.before, right?.before]
   return left
 }

@@ -176,7 +176,8 @@ export function cutOff(
   // The witness prefers an owner only if both claims arrive together, so either side may get its vote.
   const doubt = { code: "either-side" } as const
   return impactsOf(running, (each) => {
-    const [here, there] = [alone.get(each.service.name), without.get(each.service.name)]
+    const here = alone.get(each.service.name)
+    const there = without.get(each.service.name)
     const impact = here && there && isRivalled ? either(here, there, doubt) : here
     return impact?.outcome === "survived" ? withCable(snapshot, each, member, impact) : impact
   })
@@ -198,7 +199,8 @@ function withCable(snapshot: SiteSnapshot, { service }: Running, member: NodeId,
 }
 
 function isInNetwork(host: string, { address, prefix }: VirtualIp): boolean {
-  const [own, virtual] = [addressBytes(host.split("%")[0] ?? host), addressBytes(address)]
+  const own = addressBytes(host.split("%")[0] ?? host)
+  const virtual = addressBytes(address)
   const differs = (byte: number, index: number) =>
     (byte ^ (virtual[index] ?? 0)) >> (8 - Math.min(8, Math.max(0, prefix - 8 * index))) !== 0
   return own.length === virtual.length && !own.some(differs)

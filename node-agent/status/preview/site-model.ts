@@ -137,14 +137,12 @@ function viewWith(node: NodeState, nodes: readonly NodeConfig[], facts: SiteFact
   }
   return {
     ...viewOf(node, ring, new Map(), now, now),
-    ...{
-      recordLost: [],
-      voters: members,
-      asksWitness: false,
-      wasQuorate: true,
-      joint: undefined,
-      fileVotes: [],
-    },
+    recordLost: [],
+    voters: members,
+    asksWitness: false,
+    wasQuorate: true,
+    joint: undefined,
+    fileVotes: [],
     standing: viewStanding(config, self.site, members),
     phases: byMember((member) => phasesOn(config, member, facts)),
     checks: byMember((member) => checksOn(config, member, facts)),

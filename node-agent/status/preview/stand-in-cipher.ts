@@ -42,7 +42,8 @@ export function simulatedCryptography(ringKeys: () => RingKeys = () => firstRing
 /** The sealed form of a text is a checksum, a colon and the text. */
 export function simulatedEnvelopeKeys(keys: RingKeys): EnvelopeKeys {
   if (keys.kind === "settled") return [envelopeKey(keys.key)]
-  const [next, previous] = [envelopeKey(keys.key), envelopeKey(keys.former)]
+  const next = envelopeKey(keys.key)
+  const previous = envelopeKey(keys.former)
   return keys.kind === "accepting" ? [previous, next] : [next, previous]
 }
 

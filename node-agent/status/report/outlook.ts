@@ -122,7 +122,10 @@ export function withLazyForecast<Status>(status: Status, compute: () => Outlook)
 
 function summed({ kind, name, impacts }: Failure): FailureForecast {
   const services = [...impacts].map(([service, { outcome, within_ms, nodes, sites, reason, by_design }]) => ({
-    ...{ service, outcome, ...(reason && worded(reason)), by_design },
+    service,
+    outcome,
+    ...(reason && worded(reason)),
+    by_design,
     ...(outcome === "survived" && { within_ms }),
     ...(outcome !== "not-survived" && { nodes, sites }),
   }))

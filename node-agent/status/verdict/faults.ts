@@ -5,12 +5,12 @@ import type { Destination } from "../../../protocol/frames/paths.ts"
 import { remedyIn } from "../../../protocol/released-texts.ts"
 import { type Advice, command, fixOf, remedy } from "../../../protocol/remedy.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
-import type { StatusAnswer } from "../report/answer.ts"
 import { isConfigurationRefused, partsOf, restored } from "../../core/quorum/witness-trouble.ts"
 import type { CloneStatus } from "../../core/service/clones.ts"
 import { gateFaultText } from "../../core/step/obstacle.ts"
 import { primaryDown, writesMissing } from "../../core/step/replica.ts"
 import { cannotStoreText } from "../../core/ticket/reports/disks.ts"
+import type { StatusAnswer } from "../report/answer.ts"
 import { unableAdvice, witnessAdvice } from "./advice/advice.ts"
 import { savedGateRemedy } from "./advice/saved-gate.ts"
 import { problemOf } from "./findings.ts"
@@ -234,7 +234,9 @@ function replicasBehind(service: Status["services"][number]): readonly Problem[]
     .filter(({ notes = [] }) => notes.every(({ effect }) => effect === "info"))
     .map(({ node }) =>
       problemOf({
-        ...{ code: "replica-note", node, service: name },
+        code: "replica-note",
+        node,
+        service: name,
         detail: "the replica has not caught up with the primary",
         remedy:
           "If this lasts, check that it can reach the service's port on the primary, and read its node's log.",

@@ -8,8 +8,8 @@ import { remedyIn } from "../../../protocol/released-texts.ts"
 import { type Advice, command, fixOf, type Remedy, remedy } from "../../../protocol/remedy.ts"
 import type { Outcome, VerdictSummary } from "../../../protocol/verdict.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
-import type { StatusAnswer } from "../report/answer.ts"
 import { holdText, type StartHold } from "../../core/step/start-hold.ts"
+import type { StatusAnswer } from "../report/answer.ts"
 import { logAdvice, unableAdvice } from "./advice/advice.ts"
 import { faultsIn } from "./faults.ts"
 import { type ClusterFinding, problemOf } from "./findings.ts"
@@ -78,7 +78,9 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
   if (age_ms > ageMax || (answer.overdue === true && age_ms > rightsLastFor(status))) {
     const text = `the real-time process has not reported for ${age_ms} ms`
     return {
-      ...{ kind: "hangs", state: "hangs", ...nothing },
+      kind: "hangs",
+      state: "hangs",
+      ...nothing,
       faults: [{ text, ...remedy`Read ${command("journalctl -u quorumbeat")}, then restart the agent.` }],
       next_failure: unknownBecause("the status is out of date"),
       services: status.services.map(({ name }) => ({ name, runs: "unknown" })),
@@ -86,7 +88,11 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
   }
   const services = whereaboutsIn(status)
   const noRights = (...faults: readonly Problem[]): Verdict => ({
-    ...{ kind: "no-rights", state: "no-rights", ...nothing, faults, services },
+    kind: "no-rights",
+    state: "no-rights",
+    ...nothing,
+    faults,
+    services,
     next_failure: unknownBecause(`services may not run on ${from.node}`),
   })
   if (status.start_hold !== undefined) {

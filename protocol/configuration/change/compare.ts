@@ -48,7 +48,8 @@ export interface ChangedKey {
 /** All differences except the version. */
 export function compare(from: ClusterConfig, to: ClusterConfig, kinds: Kinds): readonly Difference[] {
   const ofServices = serviceKeys(kinds)
-  const [before, after] = [tablesOf(from, ofServices), tablesOf(to, ofServices)]
+  const before = tablesOf(from, ofServices)
+  const after = tablesOf(to, ofServices)
   const added = [...after].filter(([id]) => !before.has(id))
   return [
     ...added.map(([, { table, name }]): Difference => ({ kind: "added", table, name })),
@@ -143,7 +144,8 @@ function changedKeys(keys: Keys, from: Content, to: Content): readonly ChangedKe
   const spread = fields.find((field) => "isSpread" in (own(keys, field) ?? {}))
   const described = differing.map((field) => (Object.hasOwn(keys, field) ? field : (spread ?? field)))
   return [...new Set(described)].flatMap((field): readonly ChangedKey[] => {
-    const [before, after] = [own(from.fields, field), own(to.fields, field)]
+    const before = own(from.fields, field)
+    const after = own(to.fields, field)
     const key = own(keys, field)
     const changed = { kind: "changed", key, path: [key?.name ?? field] } as const
     if (key === undefined) return [changed]
@@ -161,7 +163,8 @@ function changedWithin(key: Key<unknown, unknown>, before: unknown, after: unkno
   const groups = key.value.tables?.groups
   if (groups !== undefined && Array.isArray(before) && Array.isArray(after))
     return changedResources(key, before, after)
-  const [from, to] = [before ?? {}, after ?? {}]
+  const from = before ?? {}
+  const to = after ?? {}
   if (!isTable(from) || !isTable(to) || key.value.show !== undefined) return []
   // Entries such as environment variables have no keys of their own. They take the traits of their table.
   return changedKeys(keysFor(groups ?? [], to), { fields: from }, { fields: to }).map((changed) => ({

@@ -101,7 +101,8 @@ function detailsOf({ table, name }: Difference, { nodes, tickets }: ClusterConfi
 /** The majority of a site is not a key. It is derived from several keys. */
 function majorityLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
   return from.sites.flatMap(({ name }) => {
-    const [before, after] = [layoutOf(from, name), layoutOf(to, name)]
+    const before = layoutOf(from, name)
+    const after = layoutOf(to, name)
     if (before === undefined || after === undefined || !changesVotes(from, to, name)) return []
     return [
       `~ site ${name}: majority ${before.majority} -> ${after.majority}, witness ${before.weight} -> ${after.weight}`,

@@ -18,7 +18,8 @@ export function layoutOf(config: ClusterConfig, site: SiteId): VoteLayout | unde
 }
 
 export function rivalRefusals(from: ClusterConfig, to: ClusterConfig, site: SiteId): readonly string[] {
-  const [before, after] = [layoutOf(from, site), layoutOf(to, site)]
+  const before = layoutOf(from, site)
+  const after = layoutOf(to, site)
   if (before === undefined || after === undefined || !disjointMajorities(before, after)) return []
   return [
     `at ${site} two sets of nodes that share no node could both have a majority, one under the old configuration and one under the new: change fewer votes at a time [LC3]`,

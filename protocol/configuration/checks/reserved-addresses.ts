@@ -92,7 +92,8 @@ export function useInNetwork(
   member: { readonly address: string; readonly prefix: number },
 ): string | undefined {
   if (isMapped(address)) return "an IPv4-mapped address"
-  const [bytes, network] = [addressBytes(address), addressBytes(member.address)]
+  const bytes = addressBytes(address)
+  const network = addressBytes(member.address)
   const { prefix } = member
   if (bytes.length !== network.length || prefix >= 8 * bytes.length - 1) return undefined
   const hostMask = (index: number) => 0xff >> Math.min(8, Math.max(0, prefix - 8 * index))

@@ -40,7 +40,8 @@ export function readToml(
     return ok(located(parseTOML(text, { tomlVersion: "1.0.0" })))
   } catch (cause) {
     if (cause instanceof ParseError) {
-      const [line, column] = [cause.lineNumber, cause.column + 1]
+      const line = cause.lineNumber
+      const column = cause.column + 1
       const reason = reasonFor(cause.message)
       return err({ line, column, message: `not TOML: ${adviceOn(text, line, column) ?? reason}` })
     }

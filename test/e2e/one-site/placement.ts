@@ -1,8 +1,8 @@
 /** Service placement: apart from each other, off a node in standby, nowhere in maintenance. */
 import { existsSync, rmSync, writeFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { now, pace, waitFor } from "../../support/cluster/waiting.ts"

@@ -2,9 +2,13 @@
 
 import * as v from "valibot"
 import { describe, expect, test } from "vitest"
-import { type SiteReport, siteReport, siteReportSchema } from "../../../node-agent/status/verdict/overview/site-report.ts"
 import { reportAgeMax, withOtherSites } from "../../../node-agent/status/verdict/overview/all-sites.ts"
 import { overviewOf } from "../../../node-agent/status/verdict/overview/overview.ts"
+import {
+  type SiteReport,
+  siteReport,
+  siteReportSchema,
+} from "../../../node-agent/status/verdict/overview/site-report.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import {
   nodeActions,

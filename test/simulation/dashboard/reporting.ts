@@ -1,9 +1,9 @@
 /** Gives the posts of a simulated cluster their verdicts, as its agents would, and shows them to a witness. */
 
 import { expect } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { redactedStatus } from "../../../node-agent/control/witness/redaction.ts"
 import { withOverview, withVerdict } from "../../../node-agent/control/witness/with-verdict.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { overviewOf } from "../../../node-agent/status/verdict/overview/overview.ts"
 import { overviewToReport } from "../../../node-agent/status/verdict/overview/reported.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"

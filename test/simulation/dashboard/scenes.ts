@@ -1,5 +1,5 @@
-import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { updateHealth } from "../../../node-agent/core/step/step.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { calmRing, calmVotes } from "../../support/calm.ts"

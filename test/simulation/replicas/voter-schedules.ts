@@ -1,7 +1,7 @@
 /** Schedules in which voters of a ticket lose their state or run an older release (SPEC RS26, RS29). */
 
-import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"

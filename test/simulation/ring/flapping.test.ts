@@ -1,10 +1,10 @@
 /** SPEC R17: a node that keeps breaking the ring is named and held back, unless the others need it. */
 import { expect, test } from "vitest"
-import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
-import type { HostStatus } from "../../../node-agent/status/report/host-status.ts"
 import { Counters } from "../../../node-agent/control/metrics/counters.ts"
 import { nodeMetrics } from "../../../node-agent/control/metrics/node-metrics.ts"
 import { measuredMembers } from "../../../node-agent/core/ring/flapping.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
+import type { HostStatus } from "../../../node-agent/status/report/host-status.ts"
 import { type NodeStatus, statusOf } from "../../../node-agent/status/report/status.ts"
 import { flappingFaults, unheardFault } from "../../../node-agent/status/verdict/ring-faults.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"

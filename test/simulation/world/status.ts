@@ -1,7 +1,7 @@
 /** What a simulated agent answers when it is asked for its status. */
 
-import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { type NodeStatus, statusOf } from "../../../node-agent/status/report/status.ts"
 import type { World } from "./world.ts"
 

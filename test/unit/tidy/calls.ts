@@ -17,7 +17,13 @@ import {
 
 /** Where time, chance and the outside world are arguments. */
 const pure = [
-  ...["protocol/", "node-agent/core/", "node-agent/status/forecast/", "node-agent/status/report/", ...kindFiles],
+  ...[
+    "protocol/",
+    "node-agent/core/",
+    "node-agent/status/forecast/",
+    "node-agent/status/report/",
+    ...kindFiles,
+  ],
   ...["node-agent/qnetd/protocol/", "node-agent/qnetd/vote/", "node-agent/qnetd/session/"],
   ...["worker/portable/arbiter/", "worker/portable/alerts/"],
 ]
@@ -31,11 +37,9 @@ const bannedCalls: readonly {
   readonly instead: string
 }[] = [
   {
-    pattern: /(from |import\()"(\.\.?\/)+(node-agent\/)?cli\//,
-    within: ["node-agent/", "worker/"],
-    // The manual pages and completions are generated from the descriptions of the commands.
-    except: ["node-agent/main.ts", "node-agent/packaging/"],
-    instead: "verdict/, preview/ or host/, because cli/ only parses, calls and prints",
+    pattern: /\.\.\.\{ /,
+    within: ["node-agent/", "worker/", "protocol/"],
+    instead: "one field to a line, as the formatter writes it",
   },
   {
     pattern: /\b(antiAffinity|onlyWith|migrationThreshold|failbackAfter)\b|\.(prefer|require)\b/,

@@ -79,12 +79,14 @@ describe("files", () => {
   it("ARCHITECTURE.md names every folder of the source to depth two, and the top folders of test/", () => {
     // A table row that begins with a path also names the subfolders that it mentions.
     const page = read("ARCHITECTURE.md")
-    const named = [...page.matchAll(/^(?:\| \d+ )?\| `([\w/-]+\/)` \|(.*)/gm)].flatMap(([, path = "", row = ""]) => [
-      path,
-      ...[...row.matchAll(/`([\w-]+\/)`/g)].map(([, name]) => `${path}${name}`),
-      // The layers of the core have a table of their own.
-      `node-agent/core/${path}`,
-    ])
+    const named = [...page.matchAll(/^(?:\| \d+ )?\| `([\w/-]+\/)` \|(.*)/gm)].flatMap(
+      ([, path = "", row = ""]) => [
+        path,
+        ...[...row.matchAll(/`([\w-]+\/)`/g)].map(([, name]) => `${path}${name}`),
+        // The layers of the core have a table of their own.
+        `node-agent/core/${path}`,
+      ],
+    )
     const expected = files().flatMap((file) =>
       [
         /^(protocol|node-agent|worker|test)\/[^/]+\//,

@@ -33,17 +33,7 @@ const folders = {
     "force",
   ],
   status: ["forecast", "report", "preview", "verdict"],
-  host: [
-    "kernel",
-    "files",
-    "flight",
-    "datagrams",
-    "spares",
-    "http",
-    "witness",
-    "joining",
-    "programs",
-  ],
+  host: ["kernel", "files", "flight", "datagrams", "spares", "http", "witness", "joining", "programs"],
   qnetd: ["protocol", "vote", "session", "host"],
   worker: ["common", "storage", "alert-service", "cluster", "http"],
 }
@@ -67,9 +57,9 @@ function layersOf(
 }
 
 /** The folders of `node-agent/` from the ground up, as ARCHITECTURE.md lists them from the top down. */
-const agentFolders = [
-  ...read("ARCHITECTURE.md").matchAll(/^\| \d+ \| `node-agent\/([a-z]+)\/` \|/gm),
-].map(([, name = ""]) => name).toReversed()
+const agentFolders = [...read("ARCHITECTURE.md").matchAll(/^\| \d+ \| `node-agent\/([a-z]+)\/` \|/gm)]
+  .map(([, name = ""]) => name)
+  .toReversed()
 
 const isLayered = (name: string): name is keyof typeof folders => name in folders
 
@@ -90,7 +80,10 @@ function agentPartsOf(name: string): readonly Part[] {
   const rest = { mayImport: below(name), packages } as const
   const prefixes = name === "packaging" ? [path, "node-agent/build.ts"] : [path]
   const whole: Part = { name, prefixes, packages, mayImport: [...rest.mayImport, ...partsOf(name)] }
-  return [whole, ...(isLayered(name) ? layersOf(name, path, rest) : [])].map((part) => ({ ...part, ...differences[part.name] }))
+  return [whole, ...(isLayered(name) ? layersOf(name, path, rest) : [])].map((part) => ({
+    ...part,
+    ...differences[part.name],
+  }))
 }
 
 const pureCore = { mayImport: [...allOf("protocol"), ...allOf("core")] }
@@ -130,8 +123,18 @@ const parts: readonly Part[] = [
     mayImport: ["dashboard", ...allOf("protocol")],
     packages: "open",
   },
-  { name: "arbiter", prefixes: ["worker/portable/arbiter/"], mayImport: allOf("protocol"), packages: "portable" },
-  { name: "alerts", prefixes: ["worker/portable/alerts/"], mayImport: allOf("protocol"), packages: "portable" },
+  {
+    name: "arbiter",
+    prefixes: ["worker/portable/arbiter/"],
+    mayImport: allOf("protocol"),
+    packages: "portable",
+  },
+  {
+    name: "alerts",
+    prefixes: ["worker/portable/alerts/"],
+    mayImport: allOf("protocol"),
+    packages: "portable",
+  },
   {
     name: "worker",
     prefixes: ["worker/"],

@@ -13,7 +13,12 @@ const exceptions = [
   ...inFolder("node-agent/cli", "import/pacemaker/xml", "qnetd/running"),
   ...inFolder("node-agent/resources", "dns/name-server", "postgresql/server", "postgresql/standby/rewinding"),
   ...inFolder("node-agent", "control/health-sampler", "host/witness/edge-fault"),
-  ...inFolder("worker", "portable/alerts/receivers/pagerduty", "portable/alerts/receivers/telegram", "common/quota-error"),
+  ...inFolder(
+    "worker",
+    "portable/alerts/receivers/pagerduty",
+    "portable/alerts/receivers/telegram",
+    "common/quota-error",
+  ),
   "protocol/configuration/toml/advice.ts",
   "node-agent/resources/postgresql/standby/timelines.ts",
   // Marks in stored formats.

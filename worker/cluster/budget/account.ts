@@ -139,7 +139,9 @@ export function showAccount(account: Account, now: WallTime): ShownAccount {
   const total = totalOf(account, now)
   const resetsAt = (account.day + 1) * dayMs
   const shown = limits.map((limit) => ({
-    ...{ name: limitNames[limit], used: total[limit], limit: freePlan[limit] },
+    name: limitNames[limit],
+    used: total[limit],
+    limit: freePlan[limit],
     expected: total[limit] + Math.max(0, rateOf(account, total, limit, now) || 0) * (resetsAt - now),
   }))
   const shares = Object.entries(account.clusters).map(

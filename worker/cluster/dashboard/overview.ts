@@ -26,13 +26,15 @@ export function overviewOf(described: Described, now: number): Overview {
     from: "the witness",
     verdict: verdictAtWitness(sources, services),
     incidents: sources.incidents.map(({ id, title, severity, state }) => ({
-      ...{ id, title },
+      id,
+      title,
       isCritical: severity === "critical",
       isAcknowledged: state === "acknowledged",
     })),
     silences: described.silences ?? [],
     sites: sources.sites.map((site) => siteRow(sources, site)),
-    ...{ nodes, services },
+    nodes,
+    services,
     witness: witnessRow(sources),
     paths: paths(sources, nodes),
     ballots: ballots(sources),
@@ -75,7 +77,12 @@ function nodeRows(sources: Sources, site: Source): readonly NodeRow[] {
     const isApart = state === "down" && now - at < described.configuration.dead_man_ms
     const apart = isApart ? `not a member; reached the witness ${agoText(at, now)}` : undefined
     return {
-      ...{ id: member.node, name, site: site.name, state, needsConfirmation: false, isHere: false },
+      id: member.node,
+      name,
+      site: site.name,
+      state,
+      needsConfirmation: false,
+      isHere: false,
       // Most nodes post only once an hour.
       heardAt: undefined,
       standby: known.some(({ standby }) => standby),
@@ -107,7 +114,13 @@ type Reported = NonNullable<Source["overview"]>["services"][number]
 function reportedRow(sources: Sources, site: Source, service: Reported): ServiceRow {
   const { name, state, owner, addresses = [], resources = [], successors = [], instances } = service
   return {
-    ...{ name, state, owner, site: service.site, addresses, resources, successors },
+    name,
+    state,
+    owner,
+    site: service.site,
+    addresses,
+    resources,
+    successors,
     ...(instances && { instances }),
     remarks: (service.remarks ?? []).map((remark) => fromAfar(remark, site, sources)),
     replicas: service.replicas ?? [],
@@ -133,8 +146,12 @@ function serviceRow(
   ) {
     const past = site?.report?.overview && named(site.report.overview)
     return {
-      ...{ ...bare, state: "unknown", heardAt: site?.heardAt, replicas: past?.replicas ?? [] },
-      ...{ addresses: past?.addresses ?? [], resources: past?.resources ?? [] },
+      ...bare,
+      state: "unknown",
+      heardAt: site?.heardAt,
+      replicas: past?.replicas ?? [],
+      addresses: past?.addresses ?? [],
+      resources: past?.resources ?? [],
       remarks: state === "running" ? [] : [`last reported as ${state}`],
     }
   }
@@ -150,7 +167,11 @@ function serviceRow(
 }
 
 const pathLabels: Readonly<Record<Line["state"], string>> = {
-  ...{ up: "Connected", deciding: "Connected", impaired: "Impaired", cut: "No contact", unknown: "Unknown" },
+  up: "Connected",
+  deciding: "Connected",
+  impaired: "Impaired",
+  cut: "No contact",
+  unknown: "Unknown",
 }
 
 function paths(sources: Sources, nodes: readonly NodeRow[]): Overview["paths"] {

@@ -36,7 +36,9 @@ export function sourcesOf(described: Described, now: number): Sources {
     const report = described.reports?.find((each) => each.site === site)
     const isHeard = (state === "heard" || state === "late") && assumed !== true && !report?.isSuperseded
     return {
-      ...{ name: site, report, heardAt: assumed === true ? undefined : last_heard_at_ms },
+      name: site,
+      report,
+      heardAt: assumed === true ? undefined : last_heard_at_ms,
       contact: state === "silent" || state === "never-heard" ? state : isHeard ? "reporting" : "doubtful",
       overview: verdict?.age_ms === undefined ? undefined : report?.overview,
       isLeading: verdict?.nodes.some((node) => described.verdict?.nodes.includes(node)) ?? false,

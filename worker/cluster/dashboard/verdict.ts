@@ -31,7 +31,8 @@ export function verdictAtWitness(sources: Sources, services: readonly ServiceRow
   const isWhole = isReported && leading.length === verdict?.nodes.length
   const { age_ms: age, nodes = [] } = verdict ?? {}
   return {
-    ...{ kind, ...words },
+    kind,
+    ...words,
     nextFailure: verdict?.next_failure.outcome ?? "unknown",
     answers: isWhole ? worstAnswers(sources) : [],
     rehearsal: isWhole ? leading[0]?.overview.verdict.rehearsal : undefined,
@@ -60,7 +61,10 @@ function reportedWords(sources: Sources, kind: Verdict["kind"]): Words {
     const named = (text: string): string => fromAfar(text, site, sources)
     const { condition, sentence, why } = verdict
     return {
-      ...{ condition, sentence: named(sentence), why: why && named(why), ...reportedFix(verdict, named) },
+      condition,
+      sentence: named(sentence),
+      why: why && named(why),
+      ...reportedFix(verdict, named),
       problems: verdict.problems.map((each) => ({
         ...(each.severity && { severity: each.severity }),
         text: named(each.text),
@@ -114,11 +118,9 @@ function observedWords(sources: Sources, kind: Verdict["kind"], services: readon
   const { sites, incidents } = sources
   if (sites.every(({ contact }) => contact === "never-heard"))
     return {
-      ...{
-        condition: "never-heard",
-        sentence: "The cluster is registered, but no node has reported.",
-        problems: [],
-      },
+      condition: "never-heard",
+      sentence: "The cluster is registered, but no node has reported.",
+      problems: [],
       ...remedy`Start its agents and check their path to the witness. On a node: ${command("quorumbeat doctor")}`,
     }
   if (kind === "silent") return silentWords(sources, services)

@@ -47,7 +47,9 @@ export function witnessRow(sources: Sources): WitnessRow {
   return subjects.length === 0
     ? { state: "rests", title: "ready to decide", detail: "Its vote is not in use.", ifLost }
     : {
-        ...{ state: "votes", title: `votes for ${holdersText(sources)}`, ifLost },
+        state: "votes",
+        title: `votes for ${holdersText(sources)}`,
+        ifLost,
         detail: `Its vote counts for ${enumerated(subjects)}.`,
       }
 }

@@ -14,7 +14,8 @@ export function copyEvents(
   configuration: WitnessConfiguration,
   now: WallTime,
 ): readonly PlacedEvent[] {
-  const [previous, current] = [copiedNodes(before), copiedNodes(after)]
+  const previous = copiedNodes(before)
+  const current = copiedNodes(after)
   const about = (kind: EventKind, node: NodeId, detail: string): PlacedEvent => {
     const name = nameOfNode(configuration, node)
     const site = siteOf(configuration, node) ?? ""

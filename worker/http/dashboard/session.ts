@@ -123,7 +123,10 @@ export async function accessUserOf(
   keySets.set(issuer, keys)
   try {
     const { payload } = await jose.jwtVerify(token, keys, {
-      ...{ issuer, audience: ACCESS_AUDIENCE, algorithms: ["RS256"], requiredClaims: ["exp"] },
+      issuer,
+      audience: ACCESS_AUDIENCE,
+      algorithms: ["RS256"],
+      requiredClaims: ["exp"],
     })
     const user = payload.email ?? payload.common_name
     if (typeof user !== "string" || user === "") return undefined

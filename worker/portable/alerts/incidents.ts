@@ -201,17 +201,15 @@ function begin(
   const beginnings = withBeginning(known.beginnings, now)
   const again = {
     ...known,
-    ...{
-      detail,
-      labels,
-      reported,
-      plannedUntil,
-      beginnings,
-      count: known.count + 1,
-      resolvedAt: undefined,
-      isMissed: undefined,
-      dueAt: lasts,
-    },
+    detail,
+    labels,
+    reported,
+    plannedUntil,
+    beginnings,
+    count: known.count + 1,
+    resolvedAt: undefined,
+    isMissed: undefined,
+    dueAt: lasts,
   }
   const text = `happened again (${again.count} times)`
   const wasResolved = known.phase === "resolved"
@@ -245,7 +243,8 @@ function beginCondition(
 ): Incidents {
   const after = begin(before, entry, signal, rules[signal.event.kind] ?? {}, now)
   const symptom = symptomOf(signal.event.kind, subjectOf(entry, signal))
-  const [was, is] = [before.get(symptom), after.get(symptom)]
+  const was = before.get(symptom)
+  const is = after.get(symptom)
   if (is === undefined || is === was || was?.phase === "pending" || was?.phase === "open") return after
   if (evidence.standing(is) !== "ended" && !evidence.isOutdated(signal.event)) return after
   const text = "it had ended before it was reported"

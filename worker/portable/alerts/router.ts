@@ -333,7 +333,8 @@ function wanSignal(incidents: Incidents, { event, cluster }: Signal): Signal | u
     const found = incidents.get(`site-unreachable site ${to} from ${from}`)
     return found !== undefined && found.phase !== "resolved" && found.phase !== "clearing" ? found : undefined
   }
-  const [there, back] = [isFiringFrom(site, peer), isFiringFrom(peer, site)]
+  const there = isFiringFrom(site, peer)
+  const back = isFiringFrom(peer, site)
   const ends = [site, peer].toSorted()
   const subject = ends.join(" - ")
   const known = incidents.get(`wan-cut cluster ${subject}`)

@@ -18,7 +18,8 @@ export function isOtherMember(a: LeaseClaim, b: LeaseClaim): boolean {
  */
 export function comparePartitions(rivals: readonly LeaseClaim[], a: LeaseClaim, b: LeaseClaim): number {
   if (!isMember(a) || !isMember(b)) return 0
-  const [first, second] = [rankOf(rivals, a), rankOf(rivals, b)]
+  const first = rankOf(rivals, a)
+  const second = rankOf(rivals, b)
   const decisive = first.findIndex((value, index) => value !== second[index])
   return decisive === -1 ? 0 : (second[decisive] ?? 0) - (first[decisive] ?? 0)
 }

@@ -8,12 +8,21 @@ export function outOfDate({ sites, nodes, services, witness }: Topology, heardAt
   return {
     sites: sites.map(({ name }) => ({ name, state: "unknown", heardAt })),
     nodes: nodes.map((node) => ({
-      ...{ ...node, state: "unknown", isHere: false, ifStandby: undefined, needsConfirmation: false },
-      ...{ toWitness: undefined, ifLost: undefined, remark: undefined },
+      ...node,
+      state: "unknown",
+      isHere: false,
+      ifStandby: undefined,
+      needsConfirmation: false,
+      toWitness: undefined,
+      ifLost: undefined,
+      remark: undefined,
     })),
     services: services.map(({ controls: _, instances: __, ...service }) => ({
-      ...{ ...service, state: "unknown", heardAt: service.heardAt ?? heardAt },
-      ...{ replicas: [], successors: [] },
+      ...service,
+      state: "unknown",
+      heardAt: service.heardAt ?? heardAt,
+      replicas: [],
+      successors: [],
     })),
     witness: witness && { state: "unknown", title: "unknown", detail: "The status is out of date." },
     paths: [],
@@ -35,12 +44,18 @@ export function stalePage(page: Page, heardAt: number, reason: string): Page {
   // The server has found the agent frozen, and says what to do.
   if (verdict.kind === "hangs") return page
   const picture: Overview = {
-    ...{ ...page.picture, ...outOfDate(page.picture, heardAt) },
+    ...page.picture,
+    ...outOfDate(page.picture, heardAt),
     links: links.map((link) => ({ ...link, state: "unknown" })),
     verdict: {
-      ...{ kind: "unknown", condition: "unknown", sentence: reason, nextFailure: "unknown" },
+      kind: "unknown",
+      condition: "unknown",
+      sentence: reason,
+      nextFailure: "unknown",
       why: `The last known state was: ${conditionLooks[verdict.condition].word}.`,
-      ...{ problems: [], answers: [], notes: [] },
+      problems: [],
+      answers: [],
+      notes: [],
     },
   }
   return { ...page, picture, canOperate: false }

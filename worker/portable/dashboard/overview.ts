@@ -227,6 +227,11 @@ export interface LinkRow {
 }
 
 export const conditionOfState: Readonly<Record<Verdict["kind"], Condition>> = {
-  ...{ healthy: "healthy", degraded: "degraded", "service-down": "down", "no-rights": "no-quorum" },
-  ...{ hangs: "no-contact", unknown: "unknown", silent: "no-contact" },
+  healthy: "healthy",
+  degraded: "degraded",
+  "service-down": "down",
+  "no-rights": "no-quorum",
+  hangs: "no-contact",
+  unknown: "unknown",
+  silent: "no-contact",
 }

@@ -17,7 +17,8 @@ export function lowerTokenLines(from: ClusterConfig, to: ClusterConfig, status: 
     const { name, ticket } = service
     const before = from.services.find((each) => each.name === name)
     if (before === undefined || before.ticket === ticket) return []
-    const [oldSites, newSites] = [sitesOf(from, before), sitesOf(to, service)]
+    const oldSites = sitesOf(from, before)
+    const newSites = sitesOf(to, service)
     const running = ticketStatusOf(status.services.find((each) => each.name === name)?.epoch ?? "0")
     const last = Math.max(epochOf(status, before, oldSites), running)
     if (epochOf(status, service, newSites) > last || (last === 0 && oldSites[0] === newSites[0])) return []

@@ -32,7 +32,8 @@ export function failoverChanges(
   const losses: Line[] = []
   const changes: string[] = []
   const able = withoutUnable(next, findings)
-  const [whyBefore, whyAfter] = [outagesNow(active, facts), outagesNow(able, stillTrue(facts, active, next))]
+  const whyBefore = outagesNow(active, facts)
+  const whyAfter = outagesNow(able, stillTrue(facts, active, next))
   for (const service of able.services) {
     const old = active.services.find(({ name }) => name === service.name)
     const before = old && survivalOf(active, old)
@@ -40,8 +41,10 @@ export function failoverChanges(
     const after = survivalOf(able, service)
     const doubt = doubtAbout(service, findings)
     for (const lost of ["node", "site"] as const) {
-      const [was, is] = [before?.[lost], after[lost]]
-      const [from, to] = [was && wordsFor(was, undefined), is ? wordsFor(is, doubt) : "NOT SURVIVED"]
+      const was = before?.[lost]
+      const is = after[lost]
+      const from = was && wordsFor(was, undefined)
+      const to = is ? wordsFor(is, doubt) : "NOT SURVIVED"
       const subject = `next failure: ${service.name}, loss of a ${lost}`
       const isSame = from === to || (was === undefined && is === undefined)
       if (!isSame) changes.push(`${subject}: ${from === undefined ? "" : `${from} -> `}${to}`)

@@ -6,7 +6,8 @@ import { settlingEnd } from "../../../core/configuration/spread.ts"
 import { longestOf } from "../../../core/step/durable.ts"
 
 export function shorterTimingsLines(active: ClusterConfig, next: ClusterConfig): readonly string[] {
-  const [from, to] = [active.timings, next.timings]
+  const from = active.timings
+  const to = next.timings
   if (to.lease >= from.lease && (next.sites.length < 2 || to.mandateTtl >= from.mandateTtl)) return []
   const wait = settlingEnd({ config: next, configuration: { longest: longestOf([from, to]) } }, instant(0))
   return [

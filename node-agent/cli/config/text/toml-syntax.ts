@@ -63,7 +63,8 @@ export class TomlSyntax {
   /** The whole lines of an item with its comma and comments. Undefined if it shares a line with another. */
   linesOf(node: Item["node"]): Range | undefined {
     const end = this.commaAfter(node)?.[1] ?? node.range[1]
-    let [from, to] = [this.#lineStart(node.range[0]), this.lineEnd(end)]
+    let from = this.#lineStart(node.range[0])
+    let to = this.lineEnd(end)
     const isAlone =
       this.#text.slice(from, node.range[0]).trim() === "" && /^\s*(#|$)/.test(this.#text.slice(end, to))
     if (!isAlone) return undefined

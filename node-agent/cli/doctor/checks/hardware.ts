@@ -40,7 +40,8 @@ export const hardwareChecks: readonly Check[] = [
       if (controllers.length === 0) return []
       const count = (file: string): number =>
         sum(controllers.map((name) => read(`/sys/devices/system/edac/mc/${name}/${file}`)))
-      const [corrected, lost] = [count("ce_count"), count("ue_count")]
+      const corrected = count("ce_count")
+      const lost = count("ue_count")
       const found = `${corrected} corrected, ${lost} uncorrected`
       if (lost > 0)
         return [fail(found, "move the services away and replace the memory module: ras-mc-ctl --summary")]

@@ -189,7 +189,8 @@ export const interfaceChecks: readonly Check[] = [
 ]
 
 /** Limits in dBm for transceivers that report none. */
-const [darkest, brightest] = [-25, -10]
+const darkest = -25
+const brightest = -10
 
 /** Reads `ethtool -m`. An interface without a transceiver yields no finding. */
 function opticalPower(name: string, text: string | undefined): readonly Finding[] {

@@ -112,7 +112,8 @@ async function firewallFindings(machine: Machine): Promise<readonly Finding[]> {
 }
 
 async function datagramOver(machine: Machine, { own, other }: Path): Promise<Datagram> {
-  const [source, destination] = [withoutZone(other), withoutZone(own)]
+  const source = withoutZone(other)
+  const destination = withoutZone(own)
   const device = own.host.split("%")[1] ?? (await deviceTowards(machine, source, "from", destination))
   return { source, destination, port: own.port, device }
 }
@@ -150,7 +151,8 @@ async function routeFindings(
 ): Promise<readonly Finding[]> {
   const socket = machine.agent?.host.sockets.find((each) => each.link === link)
   const bound = socket?.options.find(({ option, reason }) => option === "device" && reason === "")?.got
-  const [from, to] = [withoutZone(own), withoutZone(other)]
+  const from = withoutZone(own)
+  const to = withoutZone(other)
   const routed = own.host.split("%")[1] ?? (await deviceTowards(machine, to, "from", from))
   if (routed === undefined)
     return [unknown(`${name}: found no route from ${from} to ${to}`, `ip route get ${to} from ${from}`)]

@@ -27,7 +27,8 @@ async function findings(
   )
   if (trips.length === 0) return [unknown("no node of another site answered a ping", "quorumbeat ping --all")]
   const wan = Math.ceil(Math.max(...trips))
-  const [wanMax, witnessMax] = [slowestWan(config), slowestWitness(config, wan)]
+  const wanMax = slowestWan(config)
+  const witnessMax = slowestWitness(config, wan)
   const fix =
     config.wanProfile === "metro"
       ? "quorumbeat config wan-profile standard"

@@ -43,13 +43,15 @@ function copiesOf(path: string, directory: string): readonly (readonly [base: st
 
 /** Expands `{a,b}`. */
 function alternatives(pattern: string, place: Place): readonly string[] {
-  const [open, done] = [[pattern], new Set<string>()]
+  const open = [pattern]
+  const done = new Set<string>()
   for (let steps = 0, next = open.pop(); next !== undefined; next = open.pop(), steps += 1) {
     if (steps > pathsMax) throw inputFailure(place, `include: more than ${pathsMax} alternatives`)
     const found = /\{([^{}]*)\}/.exec(next)
     if (found === null) done.add(next)
     else {
-      const [before, after] = [next.slice(0, found.index), next.slice(found.index + found[0].length)]
+      const before = next.slice(0, found.index)
+      const after = next.slice(found.index + found[0].length)
       open.push(
         ...(found[1] ?? "")
           .split(",")

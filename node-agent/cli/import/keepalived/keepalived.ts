@@ -41,7 +41,8 @@ export function importKeepalived(
     )
   const nodes = nodesOf([...paths.keys()], routers, links, general)
   const withoutFile = nodes.map(({ name }) => name).filter((name) => !paths.has(name))
-  const [names, checks] = [new Names(), new Checks()]
+  const names = new Names()
+  const checks = new Checks()
   const services: DraftService[] = []
   const [accepted, refused]: [Role[], Role[]] = [[], []]
   for (const roles of routers) {

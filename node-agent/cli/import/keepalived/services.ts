@@ -22,7 +22,8 @@ export function matched(roles: readonly Role[]): readonly (readonly Role[])[] {
     service.push(role)
     const devices = new Map<string, string | undefined>()
     for (const address of role.addresses) {
-      const [host, statement] = [identityOf(address), address.statement]
+      const host = identityOf(address)
+      const statement = address.statement
       if (
         (devices.has(host) && devices.get(host) !== address.device) ||
         (known.get(host) ?? service) !== service

@@ -213,7 +213,8 @@ function processProbe(definition: Statement, file: NodeFile, notes: Notes): Prob
     else notes.refuse(each, "counts processes; track a script that does so")
   for (const each of named(definition.children, "delay", "fork_delay", "terminate_delay"))
     notes.add(each, "lost", "set fall and rise of the check instead")
-  const [match, full] = [setting(definition, "param_match"), setting(definition, "full_command")]
+  const match = setting(definition, "param_match")
+  const full = setting(definition, "full_command")
   for (const each of [process, match, full])
     notes.add(each, "changed", "pgrep looks for the process every second")
   const escaped = (text: string): string => text.replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&")

@@ -162,7 +162,8 @@ export class Constraints {
   #colocate(element: Element, dependent: Mention, on: Mention, score: number | undefined): void {
     const { ledger } = this.#cib
     const refuse = (reason: string): void => ledger.refuse(element, reason, dependent.members)
-    const [own, other] = [placeOf(dependent), placeOf(on)]
+    const own = placeOf(dependent)
+    const other = placeOf(on)
     if (score === undefined) refuse("expected a number or INFINITY as the score")
     else if (Math.abs(score) < infinity)
       ledger.note(element, "lost", "only a preference; each service is placed by its own `nodes`")
@@ -216,7 +217,8 @@ export class Constraints {
   #sequence(element: Element, earlier: Mention, later: Mention, kind: string, needsAll: boolean): void {
     const { ledger } = this.#cib
     const both = (pattern: RegExp) => [earlier, later].every(({ action = "start" }) => pattern.test(action))
-    const [isUp, isDown] = [both(/^(start|promote)$/), both(/^(stop|demote)$/)]
+    const isUp = both(/^(start|promote)$/)
+    const isDown = both(/^(stop|demote)$/)
     const relation = kind === "Optional" ? "preferably-after" : "after"
     if (kind === "Serialize") ledger.note(element, "lost", "different services may start at the same time")
     else if (isUp && needsAll) this.#relate(relation, element, later, earlier)

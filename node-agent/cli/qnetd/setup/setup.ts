@@ -157,7 +157,10 @@ async function registered({ path, corosync, checked, invitation, name }: SetupIn
   if (earlier !== undefined) succeeded(writeEnrolment(directory, earlier, checked[0]?.enrolment))
   const reach = isOperator(access) ? undefined : succeeded(await fetchReach(access))
   const enrolment = await registerHere(access, {
-    ...{ path, corosync, directory, replace: true },
+    path,
+    corosync,
+    directory,
+    replace: true,
     name: name ?? access.cluster ?? reach?.clusters[0],
     isUnseen: reach?.invitation !== undefined,
   })

@@ -35,7 +35,9 @@ half a minute, and needs the operator credential. The report has neither secrets
     return uninterrupted(async (signal) => {
       process.stderr.write(`checking with the throw-away cluster ${cluster}\n`)
       const steps = await checkWitness(api, { webhook, timeout: timeout * 1_000, signal })
-      const [{ version }, at, result] = [packageJson, new Date(wallNow()).toISOString(), overallResult(steps)]
+      const { version } = packageJson
+      const at = new Date(wallNow()).toISOString()
+      const result = overallResult(steps)
       show({ version, at, cluster, result, steps }, () => [
         `Witness check by Quorumbeat ${version} (Node ${process.versions.node}, ${process.arch}) at ${at}`,
         ...steps.map((step) => `${step.result.padEnd(9)}${step.id.padEnd(11)}${step.found}`),

@@ -2,16 +2,16 @@
  * Stops services and clones that a live change has removed or replaced (SPEC H21). The core no longer has
  * their old configuration, so failed stops are retried here.
  */
-import type { FailedStop } from "../../../status/report/answer.ts"
+
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ServiceName } from "../../../../protocol/units.ts"
+import type { FailedStop } from "../../../status/report/answer.ts"
 import type { ControlEvent } from "../../messages.ts"
 import type { ServiceRunner } from "../service.ts"
 
 /** Delay in ms before a failed stop is retried. It doubles up to the maximum. */
 const waitMin = 500
 const waitMax = 5_000
-
 
 export class OldServices {
   readonly #emit: (event: ControlEvent) => void

@@ -113,7 +113,8 @@ export class ReplicaKeeper {
     return new InstanceJobs(this.#replica, config, {
       role: () => this.#role,
       written: () => {
-        const [epoch, offset] = [this.#waited?.epoch, this.#reporter.offset]
+        const epoch = this.#waited?.epoch
+        const offset = this.#reporter.offset
         const isOpen = this.#role === "primary" && this.#isOpen
         return isOpen && epoch !== undefined && offset !== undefined ? { epoch, offset } : undefined
       },

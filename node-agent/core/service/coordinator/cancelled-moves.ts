@@ -14,7 +14,8 @@ const cancelling = (ticket: Ticket): string => `cancel-move:${ticket}`
 export function cancelMoves(step: ServiceStep): void {
   const { node, now } = step
   for (const { ticket } of node.ordered.moves) {
-    const [to, state] = [orderedMove(node, ticket), node.tickets.get(ticket)]
+    const to = orderedMove(node, ticket)
+    const state = node.tickets.get(ticket)
     if (to === undefined || state === undefined || !holdsTicket(node, state, now)) continue
     if (node.view?.underWay.has(`release:${ticket}:${state.epoch}`)) continue
     const obstacle = maintenanceObstacle(node, ticket) ?? lostByMove(node, ticket, to, now)

@@ -157,7 +157,8 @@ function rivalOn(
 ): ServiceConfig | undefined {
   const rivals = rivalsOf(node.config, service)
   if (rivals.length === 0) return undefined
-  const [phases, incarnation] = [view.phases.get(member), view.incarnations.get(member)]
+  const phases = view.phases.get(member)
+  const incarnation = view.incarnations.get(member)
   const owned = node.ordered.services.filter(
     ({ assignment }) => assignment?.owner === member && assignment.incarnation === incarnation,
   )

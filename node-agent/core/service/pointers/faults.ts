@@ -44,6 +44,8 @@ export function pointerFaults(
   )
   return [...here, ...elsewhere].map(({ node: id, state, pointer, reason }) => ({
     node: nameOf(node, id),
-    ...{ state, pointer, reason },
+    state,
+    pointer,
+    reason,
   }))
 }

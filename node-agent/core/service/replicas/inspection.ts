@@ -128,7 +128,8 @@ export function noteAfter(
 }
 
 function isOwnMarkLost(node: ServiceState, service: ServiceConfig): boolean {
-  const [own, set] = [ownMark(node, service), newestSet(node, service)]
+  const own = ownMark(node, service)
+  const set = newestSet(node, service)
   if (own === undefined || set === undefined || own.epoch === set.floor.epoch) return false
   return comparePositions(own, forkOf(set, own.epoch) ?? own) > 0
 }

@@ -37,7 +37,9 @@ export function takeNotes(
     if (!before.some((each) => each.topic === topic && isFault(each)))
       report(step, "replica-fault", service, `on ${self.name}: ${withinAscii(text, textBytes)}`)
   return notes.map(({ topic, effect, text, fix }) => ({
-    ...{ topic: withinAscii(topic, topicBytes), effect, text: withinAscii(text, textBytes) },
+    topic: withinAscii(topic, topicBytes),
+    effect,
+    text: withinAscii(text, textBytes),
     ...(fix === undefined ? {} : { fix: withinAscii(fix, fixBytes) }),
   }))
 }

@@ -160,7 +160,9 @@ function described(
   const isUnknown = cause === "primary-unheard" || cause === "site-unheard" || cause === "witness-unconfirmed"
   return {
     outcome: isUnknown ? "unknown" : "not-survived",
-    ...{ cause, reason, about_site: site },
+    cause,
+    reason,
+    about_site: site,
     about_nodes: nodes?.map((id) => namesOf(config, [id])),
   }
 }

@@ -40,7 +40,8 @@ export function boundElsewhere(
   const { sites, tickets } = node.config
   return new Map(
     bound.flatMap(([ticket, to, remaining]) => {
-      const [name, site] = [tickets[ticket]?.name, sites[to]?.name]
+      const name = tickets[ticket]?.name
+      const site = sites[to]?.name
       if (name === undefined || site === undefined) return []
       const held = reported.some((each) => each.ticket === name && each.held)
       return [[name, { site, until: after(now, remaining), held }]]

@@ -55,7 +55,8 @@ export function isNeighbour(address: string, interfaces: Interfaces = networkInt
   const bytes = addressBytes(address)
   return Object.values(interfaces).some((addresses = []) =>
     addresses.some((own) => {
-      const [base, mask] = [addressBytes(own.address), addressBytes(own.netmask)]
+      const base = addressBytes(own.address)
+      const mask = addressBytes(own.netmask)
       const isSame = (part: number, index: number): boolean =>
         ((bytes[index] ?? 0) & part) === ((base[index] ?? 0) & part)
       return base.length === bytes.length && mask.every(isSame)

@@ -28,7 +28,8 @@ const mark = 0x5162
 const port = 4
 /** Reserved for experiments (RFC 5494). */
 const arpOperation = 24
-const [udpHeaderLength, arpHeaderLength] = [8, 28]
+const udpHeaderLength = 8
+const arpHeaderLength = 28
 
 /** Loads an operand. A rule does nothing if the operand lies beyond the end of the packet. */
 export function operand({ family }: Table, offset: number, length: number): nft.Encoded {

@@ -128,7 +128,8 @@ export function slotRules(
 
 function hasLease(slot: number, { lease }: Scale): nft.Encoded {
   const bits = gateBucketBits(lease)
-  const [mask, key] = [Buffer.alloc(keyLength), Buffer.alloc(keyLength)]
+  const mask = Buffer.alloc(keyLength)
+  const key = Buffer.alloc(keyLength)
   mask.writeBigUInt64LE(2n ** BigInt(dateBit) - 2n ** BigInt(bits))
   writeKey(key, 0, 0, slot, bits)
   return nft.rule(isListed(slot, "leases"), nft.meta("time"), nft.bitwise(mask, key), nft.isIn("buckets"))

@@ -19,7 +19,8 @@ export interface Table {
 const families = { inet: 1, arp: 3 }
 const subsystem = 10
 const appendFlag = 0x800
-const [batchBegin, batchEnd] = [0x10, 0x11]
+const batchBegin = 0x10
+const batchEnd = 0x11
 const messageTypes = {
   newTable: 0,
   getTable: 1,

@@ -5,7 +5,9 @@
 import { printable } from "../../../../protocol/printable.ts"
 
 /** In ms: until a wait is first mentioned, until it is mentioned again, and between two looks. */
-const [quietTime, repeatInterval, lookInterval] = [2_000, 10_000, 500]
+const quietTime = 2_000
+const repeatInterval = 10_000
+const lookInterval = 500
 
 interface Wait {
   readonly what: string

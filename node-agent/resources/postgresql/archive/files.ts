@@ -46,7 +46,8 @@ export const isHistory = (file: string): boolean => file.endsWith(".history")
 
 /** Also for the names that begin with a segment's: `.partial` and `.backup`. */
 export function segmentOf(file: string, segmentBytes: number): number {
-  const [high, low] = [file.slice(8, 16), file.slice(16, 24)]
+  const high = file.slice(8, 16)
+  const low = file.slice(16, 24)
   return Number.parseInt(high, 16) * (2 ** 32 / segmentBytes) + Number.parseInt(low, 16)
 }
 

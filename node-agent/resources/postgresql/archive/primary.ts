@@ -65,7 +65,10 @@ export class PrimaryArchive implements Duty {
     this.#retention.release()
 
     const { changes, trouble } = this.#refusals.judge({
-      ...{ now, archived: Number(archived), failed: Number(failed), lastFailed },
+      now,
+      archived: Number(archived),
+      failed: Number(failed),
+      lastFailed,
       ready: this.#files.statuses.ready,
       isInherited: (file) => timelineOf(file) < timeline,
     })
@@ -143,7 +146,8 @@ export class PrimaryArchive implements Duty {
   #queue(wal: Wal, mark: Mark): { readonly pending: readonly string[]; readonly isQueued: boolean } {
     const { aside } = this.#refusals
     // A listing can miss a file that the archiver renames meanwhile, but two in a row cannot.
-    const [first, { ready, done }] = [this.#files.statuses, this.#files.statuses]
+    const first = this.#files.statuses
+    const { ready, done } = this.#files.statuses
     const known = new Set([...first.ready, ...first.done, ...ready, ...done, ...aside])
     const queued = this.#owed(wal, mark).filter((file) => !known.has(file))
     for (const file of queued) this.#files.setStatus(file, "ready")

@@ -56,7 +56,8 @@ export async function keepWal(
   signal: AbortSignal,
 ): Promise<void> {
   const names = filesSince(lineage, from, segmentBytes)
-  const [begin, end] = [formatPosition(from), formatPosition(endOf(lineage))]
+  const begin = formatPosition(from)
+  const end = formatPosition(endOf(lineage))
   const text = `The WAL of this node from ${begin} to ${end}, which diverges from the primary's.
 ${proven} To inspect the WAL:
 ${instance.installation.program("pg_waldump")} --start=${begin} ${names[0] ?? ""}`

@@ -70,7 +70,8 @@ export class Rejoining {
     signal: AbortSignal,
     replace: (attempt: Attempt) => Promise<void>,
   ): Promise<void> {
-    const [instance, work] = [this.#instance, this.#work]
+    const instance = this.#instance
+    const work = this.#work
     try {
       await recover(instance, work, signal)
       const attempt = await this.#prepare(primary, signal)
@@ -94,7 +95,8 @@ export class Rejoining {
   }
 
   async #prepare(primary: Peer, signal: AbortSignal): Promise<Attempt> {
-    const [instance, work] = [this.#instance, this.#work]
+    const instance = this.#instance
+    const work = this.#work
     const source = await instance.sourceAt(primary.address)
     if (instance.hasData && instance.isManaged) await stopStreaming(instance, signal)
     const found = await withPrimary(instance, source, signal, async (session) => {

@@ -1,9 +1,7 @@
 /** Refusals by Cloudflare's edge or a proxy on the way to the witness, with advice for the operator. */
 
-import type { EdgeFault } from "../../report/witness-faults.ts"
 import { unitEnvironmentFile } from "../../../../protocol/default-paths.ts"
-import type { ProxyFault } from "../../report/witness-faults.ts"
-
+import type { EdgeFault, ProxyFault } from "../../report/witness-faults.ts"
 
 const variable = `\`https_proxy\` (in the environment or in ${unitEnvironmentFile})`
 

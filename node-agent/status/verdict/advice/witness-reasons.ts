@@ -2,8 +2,8 @@
 
 import { defaultPaths } from "../../../../protocol/default-paths.ts"
 import type { RefusalReason } from "../../../../protocol/witness/lease.ts"
-import type { WitnessFault } from "../../report/witness-faults.ts"
 import type { QuarantineReason } from "../../../core/quorum/pin.ts"
+import type { WitnessFault } from "../../report/witness-faults.ts"
 import { pathAdvice } from "./path-advice.ts"
 import { type Explanation, nothing, type Words } from "./reasons.ts"
 

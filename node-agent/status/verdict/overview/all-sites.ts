@@ -12,9 +12,9 @@ import type {
   ServiceRow,
   Verdict,
 } from "../../../../worker/portable/dashboard/overview.ts"
-import type { SiteReport } from "./site-report.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import { worstAnswer } from "./losses.ts"
+import type { SiteReport } from "./site-report.ts"
 import { named } from "./words.ts"
 
 /** In ms. A status is up to a second old when it is asked for, which happens once a second. */
@@ -186,7 +186,10 @@ function serviceOf(service: ServiceRow, { own, status, reports, controls }: Site
     there === undefined || there.site !== holder || isStuckHere
       ? service
       : {
-          ...{ ...service, state: there.state, owner: there.owner, site: there.site },
+          ...service,
+          state: there.state,
+          owner: there.owner,
+          site: there.site,
           addresses: there.addresses ?? service.addresses ?? [],
           successors: there.successors ?? service.successors ?? [],
           remarks: [...new Set([...service.remarks, ...(there.remarks ?? [])])],

@@ -47,7 +47,10 @@ export function briefOf(answer: StatusAnswer, verdict: Verdict, from: Viewpoint 
   const sentence = (text: string): string => `${capitalised(text, status)}${text.endsWith(".") ? "" : "."}`
   const fix = about.find((each) => each.fix !== undefined)
   return {
-    ...{ kind: verdict.state, condition, losses, nextFailure: verdict.next_failure.outcome },
+    kind: verdict.state,
+    condition,
+    losses,
+    nextFailure: verdict.next_failure.outcome,
     sentence: sentence(lead.sentence),
     why: (why.length > 0 ? why : [lead.otherwise ?? []].flat()).map(sentence).join(" ") || undefined,
     fix: fix?.fix,
@@ -117,7 +120,8 @@ function clusterCondition(status: NodeStatus, verdict: Verdict): Condition {
 
 /** The services that should run and do not, or that are stuck. */
 function idleIn({ services }: NodeStatus, verdict: Verdict): NodeStatus["services"] {
-  const [nowhere, unmanaged] = [namesWhere(verdict, "nowhere"), namesWhere(verdict, "maintenance")]
+  const nowhere = namesWhere(verdict, "nowhere")
+  const unmanaged = namesWhere(verdict, "maintenance")
   return services.filter(
     ({ name, state, expected }) =>
       nowhere.includes(name) ||
@@ -240,7 +244,9 @@ function blockedLead({ status: { services } }: Facts, outage: Problem | undefine
   const nodes = [...new Set(blocked.flatMap(({ reason_nodes = [] }) => reason_nodes))]
   const off = `${named(nodes, "nodes")} ${nodes.length === 1 ? "is" : "are"} off`
   return {
-    ...{ sentence: `${doing(names, "wait")} for you to confirm that ${off}`, about: [outage], isTold: true },
+    sentence: `${doing(names, "wait")} for you to confirm that ${off}`,
+    about: [outage],
+    isTold: true,
     otherwise: "Without proof that the old owner has stopped, a start could run a service twice",
   }
 }

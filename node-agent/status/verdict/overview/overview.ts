@@ -146,8 +146,14 @@ function nodeRows(source: Source): readonly NodeRow[] {
   const { status } = source.answer
   const { node, membership, peers, services, sites } = status
   const own: NodeRow = {
-    ...{ id: node.id, name: node.name, site: node.site, standby: node.standby, isHere: true, isSelf: true },
-    ...{ heardAt: undefined, needsConfirmation: false },
+    id: node.id,
+    name: node.name,
+    site: node.site,
+    standby: node.standby,
+    isHere: true,
+    isSelf: true,
+    heardAt: undefined,
+    needsConfirmation: false,
     state: membership === "operational" ? "up" : "joining",
     toWitness: nodeLeg(status, undefined),
     ifLost: ifLost(source, "node", node.name),
@@ -159,7 +165,11 @@ function nodeRows(source: Source): readonly NodeRow[] {
     const isAwaited = state !== "alive" && services.some((service) => waitsFor(service, name))
     const lostIn = isAwaited ? membershipOf(status) : undefined
     return {
-      ...{ id, name, site, standby, isHere: site === node.site },
+      id,
+      name,
+      site,
+      standby,
+      isHere: site === node.site,
       state: isSilent ? "unknown" : nodeStates[state],
       // The nodes of another site are mostly heard of through their coordinator.
       heardAt: site === node.site ? before(source.now, heard_ms) : undefined,
@@ -182,13 +192,24 @@ function linkRows({ node, peers }: NodeStatus): readonly LinkRow[] {
   return peers.flatMap((peer) =>
     peer.links.flatMap((link): LinkRow[] => [
       {
-        ...{ from: peer.name, to: node.name, link: link.link, state: link.in.state, rttMs: link.rtt_ms },
-        ...{ jitterMs: link.in.jitter_ms, lossPercent: link.in.loss_percent, reason: link.reason },
+        from: peer.name,
+        to: node.name,
+        link: link.link,
+        state: link.in.state,
+        rttMs: link.rtt_ms,
+        jitterMs: link.in.jitter_ms,
+        lossPercent: link.in.loss_percent,
+        reason: link.reason,
       },
       {
-        ...{ from: node.name, to: peer.name, link: link.link, rttMs: link.rtt_ms },
+        from: node.name,
+        to: peer.name,
+        link: link.link,
+        rttMs: link.rtt_ms,
         state: link.out?.state ?? "unknown",
-        ...{ jitterMs: link.out?.jitter_ms, lossPercent: link.out?.loss_percent, reason: undefined },
+        jitterMs: link.out?.jitter_ms,
+        lossPercent: link.out?.loss_percent,
+        reason: undefined,
       },
     ]),
   )

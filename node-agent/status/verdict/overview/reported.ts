@@ -6,9 +6,9 @@ import { overviewBytesMax, type ReportedOverview } from "../../../../protocol/wi
 import { standbyQuestion } from "../../../../worker/portable/dashboard/diagram/questions.ts"
 import type { IfLost, Overview, ServiceRow } from "../../../../worker/portable/dashboard/overview.ts"
 import type { StatusAnswer } from "../../report/answer.ts"
-import type { SiteReport } from "./site-report.ts"
 import { cut, firstOf, wholeOrNone } from "../shortened.ts"
 import { overviewOf } from "./overview.ts"
+import type { SiteReport } from "./site-report.ts"
 
 type Service = ReportedOverview["services"][number]
 
@@ -62,7 +62,11 @@ function steadyPart({
   }))
   return {
     verdict: {
-      ...{ condition, sentence: cut(sentence), why: why && cut(why), ...wholeOrNone(verdict), rehearsal },
+      condition,
+      sentence: cut(sentence),
+      why: why && cut(why),
+      ...wholeOrNone(verdict),
+      rehearsal,
       problems: firstOf(listed, (text) => ({ text, severity: undefined })),
       answers: [...answers],
     },
@@ -71,7 +75,8 @@ function steadyPart({
     ifWitnessLost: lossOf(rest.witness?.ifLost),
     sites: sites.map(({ name, state, ifLost }) => ({ name, state, ifLost: lossOf(ifLost) })),
     nodes: nodes.map(({ name, standby, ifLost }) => ({
-      ...{ name, standby: standby || undefined },
+      name,
+      standby: standby || undefined,
       ifLost: lossOf(ifLost),
     })),
     services: services.map(serviceOf),
@@ -93,7 +98,11 @@ function serviceOf(service: ServiceRow): Service {
   const some = <Entry>(all: readonly Entry[] = []): Entry[] | undefined =>
     all.length === 0 ? undefined : [...all]
   return {
-    ...{ name, state, owner, site, maintenance: maintenance || undefined },
+    name,
+    state,
+    owner,
+    site,
+    maintenance: maintenance || undefined,
     addresses: some(service.addresses),
     resources: some(service.resources),
     remarks: some(firstOf(remarks.map(cut), String)),

@@ -7,11 +7,11 @@ import { isScoped } from "../../../../protocol/configuration/scope.ts"
 import { serviceName } from "../../../../protocol/units.ts"
 import type { FailureForecast, Whereabouts } from "../../../../protocol/verdict.ts"
 import type { ServiceRow, Successor } from "../../../../worker/portable/dashboard/overview.ts"
-import type { StatusAnswer } from "../../report/answer.ts"
 import type { Hypothesis } from "../../../core/service/plan/hypothesis.ts"
 import { kinds } from "../../../resources/kinds.ts"
 import { moveTargets, switchingOver } from "../../preview/moves.ts"
 import { modelOfStatus } from "../../preview/site-model.ts"
+import type { StatusAnswer } from "../../report/answer.ts"
 import type { NodeStatus, ServiceEntry } from "../../report/status.ts"
 import { roundTrip } from "../site-loss.ts"
 import type { Verdict } from "../verdict.ts"
@@ -55,12 +55,18 @@ export function serviceRows(
       maintenance: maintenance && !status.maintenance,
     }
     return {
-      ...{ name, maintenance, successors, ...place, ...(hasSay && { controls }) },
+      name,
+      maintenance,
+      successors,
+      ...place,
+      ...(hasSay && { controls }),
       addresses: virtual_ips?.find((each) => each.service === name)?.addresses ?? fixed.map(zoned),
       resources: kindsOf([...resources, ...pointers]),
       remarks: [...remarksOf(service, place.state, verdict), ...checkRemarks(name, status, verdict)],
       replicas: replicas.map(({ node, role, in_sync, behind }) => ({
-        ...{ node, role, inSync: in_sync },
+        node,
+        role,
+        inSync: in_sync,
         behind: behind === undefined ? undefined : behind === 0 ? "< 1 MiB" : `${behind / 2 ** 20} MiB`,
       })),
     }
@@ -166,7 +172,8 @@ function successorsOf(
     const isSure = answer === "yes" && fate.within_ms !== undefined
     return [{ node, site, answer, text: isSure ? `${who} in ${atMost(fate.within_ms)}` : `perhaps ${who}` }]
   }
-  const [first, second] = [after("node", owner), after("site", own)]
+  const first = after("node", owner)
+  const second = after("site", own)
   const isSame = first[0]?.site !== undefined && first[0].site === second[0]?.site
   return isSame ? first : [...first, ...second]
 }
@@ -205,7 +212,12 @@ function cloneRows(
     const running = instances.filter(({ runs }) => runs).length
     const idle = instances.length === 0 ? "stopped" : "down"
     return {
-      ...{ name, instances, owner: undefined, site: node.site, replicas: [], maintenance: false },
+      name,
+      instances,
+      owner: undefined,
+      site: node.site,
+      replicas: [],
+      maintenance: false,
       state: kind === "hangs" ? "unknown" : running > 0 ? "running" : idle,
       resources: ["clone", ...kindsOf(config.clones?.find((each) => each.name === name)?.resources ?? [])],
       remarks:

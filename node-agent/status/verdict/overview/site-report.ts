@@ -3,9 +3,9 @@ import * as v from "valibot"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { fromElsewhere } from "../../../../protocol/verdict.ts"
 import { reportedOverviewSchema } from "../../../../protocol/witness/reported-overview.ts"
+import type { StatusAnswer } from "../../report/answer.ts"
 import { overviewOf } from "./overview.ts"
 import { controlsOf, reportedOverview } from "./reported.ts"
-import type { StatusAnswer } from "../../report/answer.ts"
 
 /** The buttons for what the site is in charge of (SPEC O9). */
 const controlsSchema = v.object({

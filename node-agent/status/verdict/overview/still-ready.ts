@@ -5,9 +5,9 @@ import { viewStanding } from "../../../../protocol/configuration/votes.ts"
 import type { Answer } from "../../../../protocol/losses.ts"
 import { serviceName } from "../../../../protocol/units.ts"
 import type { IfLost } from "../../../../worker/portable/dashboard/overview.ts"
-import type { StatusAnswer } from "../../report/answer.ts"
 import { planOf } from "../../../core/service/plan/plan.ts"
 import { modelOfStatus } from "../../preview/site-model.ts"
+import type { StatusAnswer } from "../../report/answer.ts"
 import type { Verdict } from "../verdict.ts"
 import { standbyAnswers } from "./losses.ts"
 import { named } from "./words.ts"
@@ -48,7 +48,8 @@ export function readyWithout(
   const names = (wanted: Answer) =>
     ready.map(({ service }) => service).filter((name) => answerOf(name) === wanted)
   const about = (some: readonly string[]) => (some.length < standbys.length ? ` for ${named(some)}` : "")
-  const [unready, doubted] = [names("no"), names("unknown")]
+  const unready = names("no")
+  const doubted = names("unknown")
   // The services keep running, and only lose their standby.
   if (unready.length > 0) return { answer: "partly", text: `${site} is no longer ready${about(unready)}` }
   if (doubted.length > 0) return { answer: "unknown", text: `${site} may not stay ready${about(doubted)}` }

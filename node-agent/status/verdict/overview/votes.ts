@@ -93,7 +93,8 @@ function quorumBallot(status: NodeStatus, config: ClusterConfig): Ballot {
     const name = config.nodes.find((each) => each.id === id)?.name ?? String(id)
     return { name, votes, isIn: name === node.name || ring?.members.includes(name) === true }
   })
-  const [present, absent] = [members.filter(({ isIn }) => isIn), members.filter(({ isIn }) => !isIn)]
+  const present = members.filter(({ isIn }) => isIn)
+  const absent = members.filter(({ isIn }) => !isIn)
   const count = present.reduce((sum, { votes }) => sum + votes, hasQuorumByWitness(status) ? weight : 0)
   const vote = (voter: string, isIn: boolean): Vote =>
     isIn ? { voter, site, state: "given" } : { voter, site, state: "missing", word: "away" }

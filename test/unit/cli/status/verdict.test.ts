@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest"
-import type { StatusAnswer } from "../../../../node-agent/status/report/answer.ts"
 import { type Inability, inabilities } from "../../../../node-agent/core/step/obstacle.ts"
+import type { StatusAnswer } from "../../../../node-agent/status/report/answer.ts"
 import { type NodeStatus, statusOf } from "../../../../node-agent/status/report/status.ts"
 import { problemOf } from "../../../../node-agent/status/verdict/findings.ts"
 import { withReasonCodes } from "../../../../node-agent/status/verdict/older-agents.ts"

@@ -1,8 +1,8 @@
 /** The verdict that a post carries: never an outdated one, and never at the cost of the post. */
 
 import { expect, it } from "vitest"
-import type { StatusAnswer } from "../../../../node-agent/status/report/answer.ts"
 import { withVerdict } from "../../../../node-agent/control/witness/with-verdict.ts"
+import type { StatusAnswer } from "../../../../node-agent/status/report/answer.ts"
 import type { Verdict } from "../../../../node-agent/status/verdict/verdict.ts"
 import {
   epoch,

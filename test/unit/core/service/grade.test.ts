@@ -1,9 +1,9 @@
 /** SPEC S21: what fences the old owner of a service, as `status` shows it. */
 import { describe, expect, test } from "vitest"
-import type { StatusAnswer } from "../../../../node-agent/status/report/answer.ts"
 import { step } from "../../../../node-agent/core/node.ts"
 import type { Cause } from "../../../../node-agent/core/replicated/cause.ts"
 import type { Safety } from "../../../../node-agent/core/service/grade.ts"
+import type { StatusAnswer } from "../../../../node-agent/status/report/answer.ts"
 import { statusOf } from "../../../../node-agent/status/report/status.ts"
 import { judge, reasonsOf } from "../../../../node-agent/status/verdict/verdict.ts"
 import { millis, nodeId, serviceName } from "../../../../protocol/units.ts"

@@ -80,7 +80,8 @@ function start({ frame, ...first }: View & { readonly frame: Frame }, main: HTML
 
 /** The monotonic clock may stand still while the computer sleeps, and the wall clock may be set back. */
 function stopwatch(): () => number {
-  const [monotonic, wall] = [performance.now(), Date.now()]
+  const monotonic = performance.now()
+  const wall = Date.now()
   return () => Math.max(performance.now() - monotonic, Date.now() - wall)
 }
 

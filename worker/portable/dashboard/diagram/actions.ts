@@ -16,7 +16,9 @@ export function nodeActions(node: NodeRow, topology: Topology): readonly Action[
 
 export function confirmOff({ id, name, lostIn }: NodeRow): Action {
   return {
-    ...{ label: "Confirm that it is off", about: name, isDangerous: true },
+    label: "Confirm that it is off",
+    about: name,
+    isDangerous: true,
     request: command({ kind: "fence-confirm", node: id }),
     confirm: `Is ${name} off? If it is still running a service, that service will run on two nodes.`,
     basis: lostIn,
@@ -27,7 +29,8 @@ export function ticketMoves({ move }: Ballot, topology: Topology): readonly Acti
   if (move === undefined) return []
   const { ticket, targets } = move
   return targets.map((site) => ({
-    ...{ label: `Move to ${site}`, about: `ticket ${ticket}` },
+    label: `Move to ${site}`,
+    about: `ticket ${ticket}`,
     request: command({ kind: "ticket-move", ticket, to: site }),
     ...ticketQuestion(ticket, site, topology),
   }))
@@ -39,7 +42,9 @@ export function siteMaintenance(isOn: boolean, topology: Topology): Action {
   const end = { label: "End maintenance", about, request: command({ kind: "maintenance-off" }) }
   if (isOn) return { ...end, ...resumeQuestion(resumed, topology) }
   return {
-    ...{ label: "Cluster maintenance", about, request: command({ kind: "maintenance-on" }) },
+    label: "Cluster maintenance",
+    about,
+    request: command({ kind: "maintenance-on" }),
     confirm: "Start maintenance? Services keep running, but none is restarted or failed over until it ends.",
   }
 }
@@ -56,7 +61,8 @@ export function serviceActions(
   if (controls === undefined) return { first: undefined, others: [] }
   const { targets, isOurs, isStopped, maintenance } = controls
   const action = (label: string, kind: string, more: object = {}): Action => ({
-    ...{ label, about: name },
+    label,
+    about: name,
     request: command({ kind, service: name, ...more }),
   })
   const upkeep = maintenance

@@ -63,7 +63,8 @@ export function nodeBox(scene: DiagramInput, node: NodeRow, place?: string): Ele
   return h(
     isOwnBox ? "section" : "li",
     {
-      ...{ key: `node ${name}`, "data-box": `node ${name}` },
+      key: `node ${name}`,
+      "data-box": `node ${name}`,
       class: classes("node", place, state, isActive && "active", taken),
       title: isTile && ifLost !== undefined ? `If lost: ${ifLost.text}` : undefined,
     },
@@ -117,7 +118,8 @@ export function siteBox(
   return h(
     "section",
     {
-      ...{ key: `site ${name}`, "data-box": `site ${name}` },
+      key: `site ${name}`,
+      "data-box": `site ${name}`,
       class: classes("site", place, hueOf(scene, name), state === "silent" ? "unheard" : state, taken),
     },
     control,

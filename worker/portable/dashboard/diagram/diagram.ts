@@ -23,8 +23,11 @@ export function diagram(topology: Topology, options: DiagramOptions, ...actions:
 }
 
 const voteSymbols: Readonly<Record<Vote["state"], IconName>> = {
-  ...{ given: "tick", deciding: "tick", rests: "rest" },
-  ...{ missing: "cross", unknown: "ask" },
+  given: "tick",
+  deciding: "tick",
+  rests: "rest",
+  missing: "cross",
+  unknown: "ask",
 }
 
 function bar(scene: DiagramInput, ballot: Ballot, more: readonly Action[]): Element {
@@ -76,7 +79,8 @@ function map(scene: DiagramInput): Element {
 function row(scene: DiagramInput, boxes: readonly (SiteRow | NodeRow)[]): readonly Child[] {
   const [first, , third] = boxes
   const parts = boxes.flatMap((box, index) => {
-    const [number, next] = [index + 1, boxes[index + 1]]
+    const number = index + 1
+    const next = boxes[index + 1]
     return [
       leg(scene, box, `leg leg-${number} ${sides[boxes.length]?.[index]}`),
       "id" in box ? nodeBox(scene, box, `box-${number}`) : siteBox(scene, box, `box-${number}`),

@@ -87,7 +87,11 @@ export function simulatedTopology(layout: Layout, { down, result: answer }: Tria
     const lacksQuorum = survivorsOf([node]).some(({ hasQuorum }) => !hasQuorum)
     const isFenced = isOff(node) && !isTaken(node)
     return {
-      ...{ ...node, standby: false, heardAt: undefined, needsConfirmation: false, isHere: false },
+      ...node,
+      standby: false,
+      heardAt: undefined,
+      needsConfirmation: false,
+      isHere: false,
       state: isOff(node) ? "down" : "up",
       remark: isFenced ? "Fenced, or reset by its watchdog" : lacksQuorum ? "No quorum" : undefined,
       toWitness: isPair(layout) ? leg(node.name) : undefined,
@@ -100,7 +104,9 @@ export function simulatedTopology(layout: Layout, { down, result: answer }: Tria
     const role = tickets.length > 0 || layout.sites.length === 1 ? "active" : "up"
     const simulated = quorate.length === 0 ? "no-quorum" : role
     return {
-      ...{ name, heardAt: undefined, toWitness: isPair(layout) ? undefined : leg(name) },
+      name,
+      heardAt: undefined,
+      toWitness: isPair(layout) ? undefined : leg(name),
       state: nodes.every(isOff) ? "silent" : result === undefined ? "up" : simulated,
       links: tickets.length === 0 ? undefined : `holds ticket ${tickets.join(", ")}`,
     }
@@ -136,8 +142,13 @@ function witnessRow(isLost: boolean, voted: readonly string[] | undefined): Witn
 /** A service that has moved also leaves a mark where it ran. */
 function chipsOf({ service: name, kind, from, to, time }: SimulatedService): readonly ServiceRow[] {
   const row = (state: string, owner: string | undefined, caption?: string): ServiceRow => ({
-    ...{ name, state, owner, caption },
-    ...{ remarks: [], replicas: [], maintenance: false },
+    name,
+    state,
+    owner,
+    caption,
+    remarks: [],
+    replicas: [],
+    maintenance: false,
   })
   switch (kind) {
     case "idle":

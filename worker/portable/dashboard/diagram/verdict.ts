@@ -15,8 +15,11 @@ export function verdictBand(verdict: Verdict, now: number): Element {
     "section",
     {
       class: classes("verdict", look, isLoud && (condition === "blocked" ? "tinted" : "loud")),
-      ...{ key: "verdict", "aria-label": "Verdict" },
-      ...{ "data-verdict": kind, "data-condition": condition, "data-next-failure": nextFailure },
+      key: "verdict",
+      "aria-label": "Verdict",
+      "data-verdict": kind,
+      "data-condition": condition,
+      "data-next-failure": nextFailure,
     },
     h("span", { class: "mark" }, icon(symbol)),
     h(
@@ -52,7 +55,8 @@ export function withCommands({ fix, commands = [] }: Remedy, style?: string): re
   const [first = "", ...others] = commands
   const at = first === "" ? -1 : fix.indexOf(first)
   if (at < 0) return fix === "." ? [] : withCode(fix)
-  const [before, after] = [fix.slice(0, at), fix.slice(at + first.length)]
+  const before = fix.slice(0, at)
+  const after = fix.slice(at + first.length)
   // The box replaces brackets or backticks around the command.
   const marks = ["()", "``"].includes(`${before.at(-1)}${after.at(0)}`) ? 1 : 0
   return [

@@ -297,7 +297,8 @@ function shareOf(percent: number): Element {
 
 function quotaPanel({ limits, resetsAt, runsOutAt }: Quota, voting: Group, now: number): Element {
   const meters = limits.map(({ name, used, expected, limit }) => {
-    const [percent, ahead] = [(100 * used) / limit, (100 * expected) / limit]
+    const percent = (100 * used) / limit
+    const ahead = (100 * expected) / limit
     const bar = (part: string, size: number): Element =>
       h("rect", { class: part, y: 1, width: width(size), height: 12, rx: 4 })
     const count = h(

@@ -184,7 +184,9 @@ function linkForms({ addresses, links: measured, checksum }: Overview): readonly
     const ends = addresses.map(({ node, links }) => `${node} ${links[index] ?? "-"}`)
     const codes = ends.map((end) => h("code", null, end))
     const remove = button({
-      ...{ label: "Remove", about: `link ${index + 1}`, isDangerous: true },
+      label: "Remove",
+      about: `link ${index + 1}`,
+      isDangerous: true,
       request: { method: "DELETE", path: `links/${index + 1}` },
       confirm: removalQuestion(index + 1, ends, measured),
       basis: checksum,

@@ -26,8 +26,11 @@ export function whatIfPage(layout: Layout, trial: Trial | undefined): Element {
     const word = wordOf(layout, part)
     const isLost = down.includes(word)
     const control = h("button", {
-      ...{ type: "button", class: "needs-script", "data-down": word },
-      ...{ "aria-label": labelOf(part), "aria-pressed": String(isLost) },
+      type: "button",
+      class: "needs-script",
+      "data-down": word,
+      "aria-label": labelOf(part),
+      "aria-pressed": String(isLost),
     })
     return { isLost, control }
   }

@@ -120,7 +120,12 @@ function absenceOf(gap: Gap, past: Past): Absence | undefined {
     return cause.kind === "command" ? "about" : "at least"
   })()
   return {
-    ...{ service, begin: Math.min(begin, end), end, precision, cause, start },
+    service,
+    begin: Math.min(begin, end),
+    end,
+    precision,
+    cause,
+    start,
     from: before?.node ?? before?.site,
     to: after?.node ?? after?.site,
     toSite: after?.site,

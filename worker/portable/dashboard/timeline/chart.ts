@@ -171,7 +171,8 @@ function row(lane: Lane, { data, shareOf, ticks }: Axis): Element {
   const isUsual = ({ state }: Span): boolean =>
     kind === "vote" ? state === "stopped" : state === "up" && kind !== "service" && kind !== "ticket"
   const lines = spans.filter(isUsual).flatMap((span, index) => {
-    const [x1, x2] = [shareOf(span.from), shareOf(span.to)]
+    const x1 = shareOf(span.from)
+    const x2 = shareOf(span.to)
     return [
       h("line", {
         class: kind === "vote" ? "steady rests" : "steady",

@@ -85,7 +85,13 @@ export function timelineData(
   )
   const period = from > past.from ? `the ${recordedText(past.until - from)} on record` : ranges[since].period
   return {
-    ...{ ...rest, since, from, until: past.until, lanes, episodes, earlier: all.length - episodes.length },
+    ...rest,
+    since,
+    from,
+    until: past.until,
+    lanes,
+    episodes,
+    earlier: all.length - episodes.length,
     headline: headlineOf(all, period, isComplete),
     chosen: chosenOf(episodes, at),
     eventCount: events.length,

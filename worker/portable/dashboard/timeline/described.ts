@@ -34,8 +34,14 @@ export interface DescribedPast {
 }
 
 const states: Readonly<Record<string, State["state"]>> = {
-  ...{ alive: "up", heard: "up", late: "up", stopped: "stopped" },
-  ...{ down: "down", silent: "down", blocked: "down", failed: "down" },
+  alive: "up",
+  heard: "up",
+  late: "up",
+  stopped: "stopped",
+  down: "down",
+  silent: "down",
+  blocked: "down",
+  failed: "down",
 }
 
 export function witnessedIn({
@@ -69,7 +75,9 @@ export function witnessedIn({
       name,
       nodes: nodes.filter(({ site }) => site === name).map(({ node }) => nameOf(node)),
     })),
-    ...{ services: services.map(({ name }) => name), tickets, hasWitness: true },
+    services: services.map(({ name }) => name),
+    tickets,
+    hasWitness: true,
   }
   return {
     layout,

@@ -107,8 +107,14 @@ function splitBrainsIn({ events, from, until }: Past): readonly Episode[] {
     const end = ended?.at ?? until
     ends.set(name, Math.max(end, begin + togetherMs))
     found.push({
-      ...{ kind: "split-brain", cause: { kind: "split-brain", name, detail }, begin, end },
-      ...{ isOver: ended !== undefined, absences: [], hadVote: false, wasHarmless: false },
+      kind: "split-brain",
+      cause: { kind: "split-brain", name, detail },
+      begin,
+      end,
+      isOver: ended !== undefined,
+      absences: [],
+      hadVote: false,
+      wasHarmless: false,
     })
   }
   return found.filter(({ end }) => end >= from)

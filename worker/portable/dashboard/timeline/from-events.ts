@@ -130,7 +130,8 @@ function withoutRefuted(events: readonly WitnessEvent[]): readonly WitnessEvent[
   // The key ends with `SEQUENCE-TIME`.
   const sequenceOf = ({ id }: WitnessEvent): string | undefined => /:(\d+)-\d+$/.exec(id)?.[1]
   const own = (kind: string) => events.filter((each) => each.kind === kind && isOwn(each))
-  const [losses, votes] = [own("node-down"), own("voice-granted")]
+  const losses = own("node-down")
+  const votes = own("voice-granted")
   const refuted = new Set<WitnessEvent>()
   for (const back of own("node-up")) {
     const sequence = sequenceOf(back)

@@ -90,8 +90,11 @@ export function titleText(episode: Episode): string {
   )
   const lasted = isOver ? `for ${spanText(end - begin)}` : `for ${spanText(end - begin)} so far`
   const faults: Partial<Record<Cause["kind"], string>> = {
-    ...{ node: `${name} lost`, site: `${name} lost`, shutdown: `${name} shut down` },
-    ...{ lease: `${name} lost its lease`, failure: `${name} failed` },
+    node: `${name} lost`,
+    site: `${name} lost`,
+    shutdown: `${name} shut down`,
+    lease: `${name} lost its lease`,
+    failure: `${name} failed`,
   }
   const fault = faults[cause.kind]
   switch (kind) {
@@ -163,7 +166,9 @@ export function headlineOf(
   isComplete: boolean,
 ): { readonly title: string; readonly summary: string } {
   const ofKind = (...kinds: readonly Episode["kind"][]) => episodes.filter(({ kind }) => kinds.includes(kind))
-  const [failovers, outages, moves] = [ofKind("failover"), ofKind("outage"), ofKind("switchover")]
+  const failovers = ofKind("failover")
+  const outages = ofKind("outage")
+  const moves = ofKind("switchover")
   const splits = ofKind("split-brain")
   const faults = [...splits, ...failovers, ...outages]
   const absences = faults.flatMap((each) => each.absences)
