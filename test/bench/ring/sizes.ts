@@ -90,7 +90,7 @@ const slowRepeats = (count: number): number => (count > 8 ? 1 : 3)
 
 export async function corosyncSizes(bench: Bench): Promise<void> {
   for (const planOf of [() => defaults, tuned]) {
-    heading(bench, planOf(bench.sizes[0] ?? 3).title.replace(/token (60|100)$/, "tuned"))
+    heading(bench, planOf(bench.sizes[0] ?? 3).title.replace(/token \d+$/, "tuned"))
     let smallest: Measured | undefined
     for (const count of bench.sizes) {
       const plan = planOf(count)
