@@ -11,13 +11,13 @@ import { forgetHeld } from "../step/force-changes.ts"
 import type { ForceOutcome } from "../step/force-state.ts"
 import { report } from "../step/notices.ts"
 import { persist } from "../step/step.ts"
+import { wantsToClaim, witnessInReach } from "../ticket/claim-policy.ts"
 import { isHeard } from "../ticket/in-sync-sites.ts"
 import { memoText } from "../ticket/memo-text.ts"
+import { isOfThisGrant, isStoredByVoters } from "../ticket/set-reports.ts"
 import { otherSitesOf, replicatedOn, storedSet } from "../ticket/set-voters.ts"
 import type { TicketState } from "../ticket/state.ts"
-import { wantsToClaim, witnessInReach } from "../ticket/ticket-lease.ts"
 import { holdsTicket, isForeignTicket, needsTicket, votesStatus, witnessVoter } from "../ticket/votes.ts"
-import { isOfThisGrant, isStoredByVoters } from "../ticket/words.ts"
 
 /** The tickets that this site and others may hold. */
 export function sharedTickets(node: ServiceState): readonly TicketState[] {

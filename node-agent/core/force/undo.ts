@@ -7,7 +7,7 @@ import { isForcedSet } from "../step/force-state.ts"
 import { report } from "../step/notices.ts"
 import type { InSyncSet } from "../step/replica.ts"
 import { persist, type Step } from "../step/step.ts"
-import { risen } from "../ticket/stored.ts"
+import { withHighest } from "../ticket/stored.ts"
 import { announceOverlap } from "./overlap.ts"
 
 const undoneMax = 64
@@ -24,7 +24,7 @@ export function withoutForce(state: DurableState): DurableState {
     const found = before.tickets.find(({ ticket }) => ticket === entry.ticket)
     const heard = epoch(Math.max(entry.epoch, entry.heard ?? 0))
     return isOwn(entry)
-      ? { ...risen(entry.ticket, found, { pledgeNumber: entry.pledgeNumber }), heard }
+      ? { ...withHighest(entry.ticket, found, { pledgeNumber: entry.pledgeNumber }), heard }
       : entry
   })
   const pledges = [...state.pledges.filter((vote) => !isOwn(vote)), ...before.pledges.filter(isOwn)]

@@ -3,7 +3,7 @@
  * cost of a step does not grow with services that are idle.
  */
 import { needsOf } from "../../../protocol/configuration/stop-times.ts"
-import { keeping } from "../step/derived.ts"
+import { memoized } from "../step/derived.ts"
 import type { Activation, ServiceState } from "./state.ts"
 
 /** Whether each service is stopped and unassigned, or runs with its right and needs no other service. */
@@ -11,7 +11,7 @@ export function areServicesIdle(node: ServiceState): boolean {
   return idleOf(node, node.steppedAt)
 }
 
-const idleOf = keeping<ServiceState, boolean>({
+const idleOf = memoized<ServiceState, boolean>({
   parts: (node) => [node.activations, node.config],
   derive: (node) => {
     for (const activation of node.activations.values())

@@ -44,7 +44,7 @@ export function isOfLineage(node: TicketsState, written: InSyncSet): boolean {
   return reported === undefined || reported.lineage === written.lineage
 }
 
-export function isWordOfWitness(node: TicketsState, written: InSyncSet): boolean {
+export function isValidInMemo(node: TicketsState, written: InSyncSet): boolean {
   return isAtVoters(node, written) && isOfLineage(node, written)
 }
 
@@ -87,7 +87,7 @@ function silenceOfWitness(node: TicketsState, { name, ticket }: ServiceConfig): 
   if (memo === undefined || gainedAt === undefined || node.view?.coordinator !== node.self.id)
     return set?.witness ?? (isAtVoters(node, set) ? undefined : "no-set")
   if (memo === "older") return memo
-  return memo.sets.some((each) => each.service === name && isWordOfWitness(node, each)) ? undefined : "no-set"
+  return memo.sets.some((each) => each.service === name && isValidInMemo(node, each)) ? undefined : "no-set"
 }
 
 /** Whether a voter is known to run a version that keeps no sets for others (SPEC RS29). */

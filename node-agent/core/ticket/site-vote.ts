@@ -19,9 +19,9 @@ import type { LoggedMessage, Message } from "../replicated/messages.ts"
 import type { DurableVote } from "../step/durable.ts"
 import { report } from "../step/notices.ts"
 import { log, markWrite, persist, withEntry } from "../step/step.ts"
-import { afterMemo } from "./acts.ts"
+import { afterMemo } from "./announcements.ts"
 import type { GivenVote, SiteVote, TicketState, TicketsState, TicketsStep } from "./state.ts"
-import { risen } from "./stored.ts"
+import { withHighest } from "./stored.ts"
 import { compareVotes, orderOf } from "./vote-numbers.ts"
 import { voteDuration } from "./votes.ts"
 
@@ -66,7 +66,7 @@ function writeVote(step: TicketsStep, pledge: DurableVote): void {
   const { node } = step
   const { pledges, tickets } = node.durable.state
   const known = tickets.find((entry) => entry.ticket === pledge.ticket)
-  const entry = risen(pledge.ticket, known, { epoch: pledge.epoch, pledgeNumber: pledge.number })
+  const entry = withHighest(pledge.ticket, known, { epoch: pledge.epoch, pledgeNumber: pledge.number })
   const pledgeWrite = persist(step, {
     pledges: [...pledges.filter((each) => each.ticket !== pledge.ticket), pledge],
     tickets: [...tickets.filter((each) => each.ticket !== pledge.ticket), entry],
@@ -227,7 +227,7 @@ export function storeWithdrawal(step: TicketsStep, message: WithdrawalMessage): 
   const known = tickets.find((entry) => entry.ticket === ticket)
   if (at > (known?.givenUp ?? 0)) {
     const others = tickets.filter((each) => each.ticket !== ticket)
-    const pledgeWrite = persist(step, { tickets: [...others, risen(ticket, known, { givenUp: at })] })
+    const pledgeWrite = persist(step, { tickets: [...others, withHighest(ticket, known, { givenUp: at })] })
     markWrite(node, { pledgeWrite })
   }
   return node.durable.written < node.durable.pledgeWrite ? node.durable.pledgeWrite : undefined
@@ -285,60 +285,10 @@ export function maxEpoch(a: Epoch, b: Epoch): Epoch {
 }
 
 /** Reports a ticket that ends early, by an operator's order or by a vote for another site. */
-function reportGivenAway(step: TicketsStep, state: TicketState | undefined): void {
+export function reportGivenAway(step: TicketsStep, state: TicketState | undefined): void {
   const { node } = step
   if (state?.gainedAt === undefined || node.view?.coordinator !== node.self.id) return
   report(step, "mandate-released", `${state.ticket}/${node.self.site}`, `epoch ${state.epoch}`)
-}
-
-/**
- * A live change removes the ticket. An epoch above all of its epochs is stored, because a ticket of this name
- * may come back (SPEC LC18).
- */
-export function removeTicket(step: TicketsStep, state: TicketState): void {
-  reportGivenAway(step, state)
-  storeHigherEpoch(step, state)
-}
-
-/** All other sites of the ticket are destroyed. Services start at an epoch above theirs (SPEC LC21). */
-export function keepAlone(step: TicketsStep, state: TicketState): void {
-  const knownEpoch = storeHigherEpoch(step, state)
-  updateTicket(step.node, state.ticket, () => ({ knownEpoch }))
-}
-
-/** Stores an epoch above all that are known of the ticket, if it had any, and returns it. */
-function storeHigherEpoch(step: TicketsStep, state: TicketState): Epoch {
-  const { ticket } = state
-  const highest = maxEpoch(state.knownEpoch, state.heardEpoch)
-  const { tickets } = step.node.durable.state
-  const known = tickets.find((each) => each.ticket === ticket)
-  const entry = risen(ticket, known, { ...state, epoch: epoch(highest === 0 ? 0 : highest + 1) })
-  persist(step, { tickets: [...tickets.filter((each) => each.ticket !== ticket), entry] })
-  return entry.epoch
-}
-
-/** Removed tickets and their epochs, for other sites that may reuse a name. Undefined if there are none. */
-export function removedTickets({
-  tickets,
-  durable,
-}: TicketsState): readonly (readonly [Ticket, Epoch])[] | undefined {
-  const removed = durable.state.tickets.filter(({ ticket }) => !tickets.has(ticket))
-  return removed.length === 0 ? undefined : removed.map(({ ticket, epoch }) => [ticket, epoch])
-}
-
-export function noteRemovedTickets(
-  step: TicketsStep,
-  reported: ReturnType<typeof removedTickets> = [],
-): void {
-  const { node } = step
-  for (const [ticket, at] of reported) {
-    updateTicket(node, ticket, ({ heardEpoch }) => ({ heardEpoch: maxEpoch(heardEpoch, at) }))
-    const { tickets } = node.durable.state
-    const known = tickets.find((each) => each.ticket === ticket)
-    if (node.tickets.has(ticket) || at <= (known?.epoch ?? 0)) continue
-    const others = tickets.filter((each) => each !== known)
-    persist(step, { tickets: [...others, risen(ticket, known, { epoch: at })] })
-  }
 }
 
 /** State of a ticket that was just given up. */

@@ -7,10 +7,11 @@ import { isForced } from "../quorum/force-rules.ts"
 import { withSets } from "../replicated/in-sync.ts"
 import { asciiJson } from "../step/json.ts"
 import type { InSyncSet } from "../step/replica.ts"
+import { isCertain, isOfThisGrant, noteSetReport } from "./set-reports.ts"
 import {
   isAtVoters,
   isOfLineage,
-  isWordOfWitness,
+  isValidInMemo,
   replicatedOn,
   silentVoters,
   storedSet,
@@ -18,7 +19,6 @@ import {
 import { updateTicket } from "./site-vote.ts"
 import type { TicketState, TicketsState } from "./state.ts"
 import { holdsTicket, witnessVoter } from "./votes.ts"
-import { isCertain, isOfThisGrant, noteWord } from "./words.ts"
 
 function ticketOf({ tickets }: TicketsState, { name }: LeaseSummary): Ticket | undefined {
   return [...tickets.keys()].find((ticket) => ticketLease(ticket) === name)
@@ -30,13 +30,13 @@ function setsIn({ memo }: LeaseSummary): readonly InSyncSet[] {
 }
 
 /** `lease` is from the reply that brought the vote. A memo without the service reports no set. */
-export function noteWordsOfWitness(node: TicketsState, lease: LeaseSummary, until: Instant): void {
+export function noteWitnessReports(node: TicketsState, lease: LeaseSummary, until: Instant): void {
   const ticket = ticketOf(node, lease)
   if (ticket === undefined) return
   for (const set of setsIn(lease)) {
     const { service, number } = set
-    const counts = isWordOfWitness(node, set)
-    noteWord(node, ticket, { voter: witnessVoter, service, epoch: lease.epoch, number, counts, until })
+    const counts = isValidInMemo(node, set)
+    noteSetReport(node, ticket, { voter: witnessVoter, service, epoch: lease.epoch, number, counts, until })
   }
 }
 
@@ -51,10 +51,8 @@ export function noteTicketMemo(node: TicketsState, lease: LeaseSummary): void {
   updateTicket(node, ticket, () => ({ memo }))
 }
 
-function hasWordOn(node: TicketsState, { memo }: TicketState, name: string): boolean {
-  return (
-    typeof memo === "object" && memo.sets.some((set) => set.service === name && isWordOfWitness(node, set))
-  )
+function memoHasSet(node: TicketsState, { memo }: TicketState, name: string): boolean {
+  return typeof memo === "object" && memo.sets.some((set) => set.service === name && isValidInMemo(node, set))
 }
 
 /** The text that the next claim writes into the ticket's memo, if any. */
@@ -69,7 +67,7 @@ export function memoDue(
     const { name } = service
     const set = storedSet(node, name)
     if (set === undefined || !isAtVoters(node, set)) return []
-    if (!hasWordOn(node, state, name)) return isCertain(node, service) ? [set] : []
+    if (!memoHasSet(node, state, name)) return isCertain(node, service) ? [set] : []
     if (memo.isStale && isCertain(node, service)) return [set]
     // The claim is repeated while writes wait, because the vote that brought the report may have expired.
     return (set.leaving !== undefined || isForced(node)) && isOfThisGrant(node, state, set) ? [set] : []
@@ -89,7 +87,7 @@ export function needsMemo(node: TicketsState, state: TicketState, now: Instant):
     replicatedOn(node, state.ticket).some(
       (service) =>
         !isCertain(node, service) &&
-        hasWordOn(node, state, service.name) &&
+        memoHasSet(node, state, service.name) &&
         silentVoters(node, service).length > 0,
     )
   )

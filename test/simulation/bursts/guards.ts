@@ -79,7 +79,9 @@ export const withoutGuard = {
   pause: [patch(givingBack, "millis(pause)", "0")],
   noRival: [patch("node-agent/core/ticket/ticket-lease.ts", "heard === undefined || silent", "false")],
   refusedClaim: [patch("node-agent/core/ticket/ticket-lease.ts", "witness.failures === 0 || ", "")],
-  claimAtOnce: [patch("node-agent/core/ticket/quiet.ts", "return nextQuorumClaim(node)", "return nextPost")],
+  claimAtOnce: [
+    patch("node-agent/core/ticket/post-schedule.ts", "return nextQuorumClaim(node)", "return nextPost"),
+  ],
   noPause: [patch("node-agent/core/quorum/posts.ts", "node.witness.sent.get(post)?.at ?? now", "now")],
 } as const
 

@@ -119,7 +119,7 @@ export const orderMutations: readonly Mutation[] = (
       "OR4",
       "a new holder waits for its voters' orders",
       "order-at-voter",
-      patch(`${core}/ticket/acts.ts`, "node.orders.digest || undefined", "undefined"),
+      patch(`${core}/ticket/announcements.ts`, "node.orders.digest || undefined", "undefined"),
     ],
     [
       "OR5",

@@ -1,7 +1,7 @@
 /** Live changes of services with replicas at two sites (SPEC LC8, RS19). */
 import { expect, test } from "vitest"
 import { refusalOfSites } from "../../../node-agent/core/configuration/other-sites.ts"
-import { highestEpoch } from "../../../node-agent/core/ticket/open-terms.ts"
+import { highestEpoch } from "../../../node-agent/core/ticket/edited-services.ts"
 import { epoch, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import {

@@ -21,7 +21,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
   [
     "[RS26] an accepted loss replaces the confirmations",
     "blank-witness",
-    [patch(`${ticket}/words.ts`, "!isLossAccepted(node, service) && ", "")],
+    [patch(`${ticket}/set-reports.ts`, "!isLossAccepted(node, service) && ", "")],
   ],
   [
     "[RS26] a witness that was set back empties its memos",
@@ -37,12 +37,12 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
   [
     "[RS26] a confirmation from a site without a set is ignored",
     "forgetful-site",
-    [patch(`${ticket}/acts.ts`, "counts: isAtVoters(node, set) }", "counts: true }")],
+    [patch(`${ticket}/announcements.ts`, "counts: isAtVoters(node, set) }", "counts: true }")],
   ],
   [
     "[RS26] a site without a set stores one only from a holder that is certain",
     "forgetful-site",
-    [patch(`${ticket}/words.ts`, "?.wasCertain === true)", "?.set !== undefined)")],
+    [patch(`${ticket}/set-reports.ts`, "?.wasCertain === true)", "?.set !== undefined)")],
   ],
   [
     "[RS26] a site drops its sets when a majority of its nodes forgot",
@@ -54,7 +54,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
     "counts-again",
     [
       patch(
-        `${ticket}/words.ts`,
+        `${ticket}/set-reports.ts`,
         "?.wasCertain === true)",
         "?.wasCertain === true && !node.pinLost && node.witness.believeFrom === undefined)",
       ),
@@ -90,7 +90,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
   [
     "[RS29] after a set without voters, the other sites are asked",
     "older-holder-lost",
-    [patch(`${ticket}/words.ts`, "return mayKnowMore && through < before", "return false")],
+    [patch(`${ticket}/set-reports.ts`, "return mayKnowMore && through < before", "return false")],
   ],
   [
     "[RS29] a claim of an older agent empties the memo",

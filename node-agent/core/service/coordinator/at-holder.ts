@@ -5,7 +5,7 @@ import type { Instant, ServiceName, SiteId } from "../../../../protocol/units.ts
 import type { SiteMessage } from "../../link/site-messages.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { markOf } from "../../ring/marks.ts"
-import { keeping } from "../../step/derived.ts"
+import { memoized } from "../../step/derived.ts"
 import { type HeldReport, type HeldServices, type HeldState, heldReports } from "../../step/standby.ts"
 import { isHeard } from "../../ticket/in-sync-sites.ts"
 import type { RemoteSite } from "../../ticket/state.ts"
@@ -48,7 +48,7 @@ export function heldServices(node: ServiceState, now: Instant): HeldServices {
   )
 }
 
-const unstoppedServices = keeping<ServiceState, ReadonlySet<ServiceName>>({
+const unstoppedServices = memoized<ServiceState, ReadonlySet<ServiceName>>({
   parts: ({ config, view }) => [config, view?.members, view?.phases],
   derive: (node) => ({
     value: new Set(node.config.services.map(({ name }) => name).filter((name) => isUnstopped(node, name))),

@@ -9,7 +9,7 @@
 import type { HealthEntry } from "../../../../protocol/frames/health.ts"
 import { earliest, type Instant } from "../../../../protocol/units.ts"
 import { ringVersion } from "../../ring/token.ts"
-import { countingChanges, type Derivation, keeping } from "../../step/derived.ts"
+import { countingChanges, type Derivation, memoized } from "../../step/derived.ts"
 import { timedMoves } from "../../ticket/moving.ts"
 import { awaitedCompanions } from "../clones.ts"
 import { lastingOfReplicas } from "../replicas/keep.ts"
@@ -69,7 +69,7 @@ const changesBesideRenewals = countingChanges({
 })
 
 /** The unexpired votes for this site, as one comparable value. They decide whether it holds a ticket. */
-const validVotes = keeping<ServiceState, string>({
+const validVotes = memoized<ServiceState, string>({
   parts: ({ tickets }) => [tickets],
   derive: ({ tickets }, now) => {
     const valid = [...tickets.values()].flatMap(({ ticket, votes }) =>
@@ -86,7 +86,7 @@ const validVotes = keeping<ServiceState, string>({
  * What the coordinator reads of its own health and of its peers, as one comparable value. Both parts are
  * replaced with each measurement, which must not place all services again.
  */
-const healthFacts = keeping<ServiceState, string>({
+const healthFacts = memoized<ServiceState, string>({
   parts: ({ health, peers }) => [health, peers],
   derive: ({ health, peers }) => {
     let value = factsOf(health)
@@ -116,4 +116,4 @@ const lasting: Derivation<ServiceState, readonly TimedCondition[]> = {
   }),
 }
 
-export const lastingOf = keeping(lasting)
+export const lastingOf = memoized(lasting)

@@ -5,12 +5,12 @@ import type { NodeId } from "../../../../protocol/units.ts"
 import type { View } from "../../quorum/state.ts"
 import { failedStopsMax } from "../../quorum/state.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
-import { keeping } from "../../step/derived.ts"
+import { memoized } from "../../step/derived.ts"
 import { hasOwnerElsewhere, isActive, isStrayActive } from "../dual-active.ts"
 import type { ServiceState } from "../state.ts"
 
 /** False if no service is stuck and none has a stray copy, which saves looking at each one. */
-export const hasFailedStops = keeping<ServiceState, boolean>({
+export const hasFailedStops = memoized<ServiceState, boolean>({
   parts: ({ view }) => [view?.phases],
   derive: ({ view }) => ({
     value: [...(view?.phases.values() ?? [])].some((phases) =>

@@ -11,7 +11,7 @@ import type { Reply, Summary } from "../../../../protocol/witness/summaries.ts"
 import { versionWith } from "../../link/session.ts"
 import { type SiteMessage, sendSiteMessage } from "../../link/site-messages.ts"
 import { ringVersion } from "../../ring/token.ts"
-import { keeping } from "../../step/derived.ts"
+import { memoized } from "../../step/derived.ts"
 import { asciiJson } from "../../step/json.ts"
 import { report } from "../../step/notices.ts"
 import { newestOrders, type Order, ordersDigest, ordersOf } from "../../step/order-list.ts"
@@ -149,7 +149,7 @@ function isConfirming({ operator }: ServiceState): boolean {
   return operator.requests.some(({ confirmBy }) => confirmBy !== undefined)
 }
 
-const peersToAsk = keeping<ServiceState, readonly NodeId[]>({
+const peersToAsk = memoized<ServiceState, readonly NodeId[]>({
   parts: (node) => [node.orders, node.view, node.sites, node.self, node.operator, ringVersion(node)],
   derive: (node) => {
     const { orders, view, self } = node

@@ -12,7 +12,7 @@ import { outageOfSites } from "../../quorum/path-dependencies.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
 import { witnessDoubt, witnessTrouble } from "../../quorum/witness-trouble.ts"
 import { haveSameConfiguration } from "../../ring/marks.ts"
-import { keeping } from "../../step/derived.ts"
+import { memoized } from "../../step/derived.ts"
 import type { NotReadyCause, StandbyEntries, Takeover, WitnessPath } from "../../step/standby.ts"
 import { nameOf } from "../../step/step.ts"
 import { isHeard, siteOf } from "../../ticket/in-sync-sites.ts"
@@ -116,7 +116,7 @@ export function standbyEntries(node: ServiceState, now: Instant): StandbyEntries
   }
 }
 
-const takeoverEntries = keeping<ServiceState, StandbyEntries["services"]>({
+const takeoverEntries = memoized<ServiceState, StandbyEntries["services"]>({
   parts: (node) => [
     ...placementInputs(node),
     hasQuorum(node, node.steppedAt),

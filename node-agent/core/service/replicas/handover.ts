@@ -14,6 +14,7 @@ import { beginAct, endAct } from "../../quorum/view.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import type { Ability } from "../../step/replica.ts"
+import { isTermsOpen } from "../../ticket/edited-services.ts"
 import {
   abilityAt,
   hasDataAt,
@@ -26,12 +27,11 @@ import {
   sendHeartbeatNow,
   sitesReporting,
 } from "../../ticket/in-sync-sites.ts"
-import { isTermsOpen } from "../../ticket/open-terms.ts"
+import { isLossAccepted, unheardSites } from "../../ticket/set-reports.ts"
 import { otherSitesOf } from "../../ticket/set-voters.ts"
 import { updateTicket } from "../../ticket/site-vote.ts"
 import type { TicketState } from "../../ticket/state.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
-import { isLossAccepted, unheardSites } from "../../ticket/words.ts"
 import { type Candidacy, candidacyOf, noNodeAble, obstacleBesideData } from "../coordinator/candidates.ts"
 import { orderOwnCommand } from "../coordinator/fencing.ts"
 import type { Reason } from "../coordinator/reasons.ts"

@@ -5,11 +5,11 @@ import type { Instant, NodeId } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
 import { haveSameConfiguration, markOf } from "../../ring/marks.ts"
-import { keeping } from "../../step/derived.ts"
+import { memoized } from "../../step/derived.ts"
+import { oldTermsOf } from "../../ticket/edited-services.ts"
 import { isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
-import { oldTermsOf } from "../../ticket/open-terms.ts"
+import { assignsNothingThrough } from "../../ticket/set-reports.ts"
 import type { RemoteSite, TicketState } from "../../ticket/state.ts"
-import { assignsNothingThrough } from "../../ticket/words.ts"
 import { currentAssignment } from "../replicas/sets.ts"
 import type { ServiceState } from "../state.ts"
 import { findingsOf } from "./findings.ts"
@@ -28,7 +28,7 @@ export function clearedServices(node: ServiceState, now: Instant): Heartbeat["cl
   return entries.length > 0 && hasQuorum(node, now) && haveSameConfiguration(node) ? entries : undefined
 }
 
-const stoppedServices = keeping<ServiceState, ReadonlySet<ServiceConfig>>({
+const stoppedServices = memoized<ServiceState, ReadonlySet<ServiceConfig>>({
   parts: ({ config, self, view, ordered }) => [
     config,
     self,

@@ -6,7 +6,7 @@ import { describe, expect, test, vi } from "vitest"
 import { coordinate, nextCoordination } from "../../../../node-agent/core/coordinator.ts"
 import type { View } from "../../../../node-agent/core/quorum/state.ts"
 import type { ServiceRecord } from "../../../../node-agent/core/replicated/state.ts"
-import { type Derived, keeping } from "../../../../node-agent/core/step/derived.ts"
+import { type Derived, memoized } from "../../../../node-agent/core/step/derived.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { epoch, incarnation, nodeId } from "../../../../protocol/units.ts"
 import { service } from "../../../support/config-builder.ts"
@@ -20,7 +20,7 @@ describe("a derivation", () => {
       calls.push(now)
       return { value: `${wall} at ${now}`, until: until === undefined ? undefined : at(until) }
     }
-    return { calls, look: keeping({ parts: ({ wall, ordered }: TestNode) => [wall, ordered], derive }) }
+    return { calls, look: memoized({ parts: ({ wall, ordered }: TestNode) => [wall, ordered], derive }) }
   }
 
   test("is computed once while its parts are the same, whatever else is replaced", () => {

@@ -43,7 +43,7 @@ function performAct(step: TicketsStep, act: MemoAct): void {
     case "own-vote":
       return countVote(step, act.ticket, act.request, act.epoch)
     case "pledge-answer": {
-      sendWords(step, act)
+      sendSetReports(step, act)
       const { knownEpoch: known = epoch(0), releasedEpoch: released } = node.tickets.get(act.ticket) ?? {}
       const answer = { granted: true, epoch: act.epoch, known, reason: "" }
       return sendSiteMessage(step, act.to, {
@@ -63,7 +63,7 @@ function performAct(step: TicketsStep, act: MemoAct): void {
 }
 
 /** With its vote, a site names the in-sync sets that it has stored (SPEC RS23). */
-function sendWords(step: TicketsStep, vote: MemoAct & { readonly kind: "pledge-answer" }): void {
+function sendSetReports(step: TicketsStep, vote: MemoAct & { readonly kind: "pledge-answer" }): void {
   const { node } = step
   const { to, request: id, epoch: at } = vote
   if (Math.min(ringVersion(node), versionWith(node.sessions, to) ?? 0) < storesSetsAtVoters) return

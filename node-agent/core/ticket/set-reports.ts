@@ -22,7 +22,7 @@ import { withEntry } from "../step/step.ts"
 import { newestSet, siteOf } from "./in-sync-sites.ts"
 import { hasOlderVoter, isAtVoters, otherSitesOf, replicatedOn, storedSet } from "./set-voters.ts"
 import { updateTicket } from "./site-vote.ts"
-import type { TicketState, TicketsState, TicketsStep, Word } from "./state.ts"
+import type { SetReport, TicketState, TicketsState, TicketsStep } from "./state.ts"
 import { holdsTicket, needsTicket } from "./votes.ts"
 
 /** Whether this site has ordered the set itself, at its current ticket epoch. */
@@ -31,7 +31,7 @@ export function isOfThisGrant(node: TicketsState, state: TicketState, set: InSyn
   return siteOf(node, set.nodes[0]) === node.self.site
 }
 
-function wordsOn({ words = [], epoch: at }: TicketState, name: ServiceName): readonly Word[] {
+function reportsOn({ words = [], epoch: at }: TicketState, name: ServiceName): readonly SetReport[] {
   return words.filter((word) => word.service === name && word.epoch === at)
 }
 
@@ -54,7 +54,7 @@ function isAssigned({ ordered, view }: TicketsState, { name }: ServiceConfig): b
 function sitesToAsk(node: TicketsState, state: TicketState, service: ServiceConfig): readonly SiteId[] {
   const newest = newestSet(node, service)
   if (!isAtVoters(node, newest)) return sitesWithUnknownSets(node, state, service)
-  const heard = wordsOn(state, service.name).filter(
+  const heard = reportsOn(state, service.name).filter(
     ({ number, counts }) => counts && compareSetNumbers(number, newest?.number ?? noSet) <= 0,
   )
   const own = Number(isAtVoters(node, storedSet(node, service.name)))
@@ -123,7 +123,7 @@ export function isCertain(node: TicketsState, service: ServiceConfig): boolean {
 }
 
 /** Called in each step, for each ticket of several sites. */
-export function trackWords(step: TicketsStep, ticket: Ticket): void {
+export function trackSetReports(step: TicketsStep, ticket: Ticket): void {
   const { node, now } = step
   const services = replicatedOn(node, ticket)
   const { words = [], hasOlderAgent = false } = node.tickets.get(ticket) ?? {}
@@ -175,7 +175,7 @@ export function mayNameVoters(node: TicketsState, service: ServiceConfig): boole
   const state = node.tickets.get(service.ticket)
   if (state === undefined || !isCertain(node, service) || hasOlderVoter(node, service)) return false
   const own = storedSet(node, service.name)?.number ?? noSet
-  const words = wordsOn(state, service.name).filter(({ number }) => compareSetNumbers(number, own) <= 0)
+  const words = reportsOn(state, service.name).filter(({ number }) => compareSetNumbers(number, own) <= 0)
   return otherSitesOf(node, service.ticket).every((site) => words.some(({ voter }) => voter === site))
 }
 
@@ -184,7 +184,7 @@ export function isStoredByVoters(node: TicketsState, service: ServiceConfig, set
   const { name, ticket } = service
   const state = node.tickets.get(ticket)
   if (state === undefined || !needsTicket(node, ticket) || !isAtVoters(node, set)) return true
-  const named = wordsOn(state, name).filter(({ number }) => number === set.number)
+  const named = reportsOn(state, name).filter(({ number }) => number === set.number)
   if (isOfThisGrant(node, state, set) && 1 + named.length >= ticketMajority(node.config, ticket)) return true
   // A downgraded site sends no set reports. It promotes no node that has left its own set.
   return (set.leaving ?? []).every((id) => hasOlderSiteStored(node, set, siteOf(node, id)))
@@ -206,7 +206,7 @@ export function isStoredAt(
   if (state === undefined || site === node.self.site || hasOlderSiteStored(node, set, site)) return true
   // An older coordinator gets no set reports, and the site must act the same under any coordinator.
   if (state.hasOlderAgent === true) return true
-  return wordsOn(state, name).some(({ voter, number }) => voter === site && number === set.number)
+  return reportsOn(state, name).some(({ voter, number }) => voter === site && number === set.number)
 }
 
 /** Requests votes immediately, because the next set may depend on them. */
@@ -216,17 +216,17 @@ export function askVotersNow({ node, now }: TicketsStep, name: ServiceName): voi
   if (state && holdsTicket(node, state, now)) updateTicket(node, state.ticket, () => ({ nextClaim: now }))
 }
 
-export function onWord({ node }: TicketsStep, message: SiteMessage & { readonly kind: "word" }): void {
+export function onSetReport({ node }: TicketsStep, message: SiteMessage & { readonly kind: "word" }): void {
   const { id, service, epoch: at, number, counts } = message
   for (const { ticket, requests } of node.tickets.values()) {
     const request = requests.get(id)
     if (request?.epoch !== at) continue
     const until = after(request.sent, node.config.timings.mandateTtl)
-    noteWord(node, ticket, { voter: request.voter, service, epoch: at, number, counts, until })
+    noteSetReport(node, ticket, { voter: request.voter, service, epoch: at, number, counts, until })
   }
 }
 
-export function noteWord(node: TicketsState, ticket: Ticket, word: Word): void {
+export function noteSetReport(node: TicketsState, ticket: Ticket, word: SetReport): void {
   updateTicket(node, ticket, ({ words = [] }) => {
     const known = words.find(({ voter, service }) => voter === word.voter && service === word.service)
     if (known !== undefined && known.until > word.until) return {}

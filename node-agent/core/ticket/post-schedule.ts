@@ -27,7 +27,7 @@ import { hasUrgentEvent } from "../quorum/shedding.ts"
 import type { View } from "../quorum/state.ts"
 import { waitedOut, waitedOutAt } from "../quorum/watch.ts"
 import { ticketStatusOf } from "../replicated/activation-epoch.ts"
-import { type Derivation, keeping } from "../step/derived.ts"
+import { type Derivation, memoized } from "../step/derived.ts"
 import { backoffUntil } from "./backoff.ts"
 import type { TicketState, TicketsState } from "./state.ts"
 import { holdsTicket, needsTicket, ticketUntil } from "./votes.ts"
@@ -81,7 +81,7 @@ const pace: Derivation<TicketsState, number> = {
   },
 }
 
-const paceOf = keeping(pace)
+const paceOf = memoized(pace)
 
 /**
  * Among sites that reach each other, the first one that holds a ticket reports for all, because its verdict
@@ -224,4 +224,4 @@ const shown: Derivation<TicketsState, string> = {
 }
 
 /** `siteStateOf` as text. An unchanged state is not posted again before it is due. */
-export const shownState = keeping(shown)
+export const shownState = memoized(shown)

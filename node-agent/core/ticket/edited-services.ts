@@ -44,7 +44,7 @@ export function highestEpoch(node: TicketsState, { ticket, heardEpoch }: TicketS
 }
 
 /** Whether the site could start no service of the ticket, so that it leaves the ticket to others. */
-export function isOfNoUse(node: TicketsState, ticket: Ticket): boolean {
+export function cannotRunServices(node: TicketsState, ticket: Ticket): boolean {
   const services = node.config.services.filter((service) => service.ticket === ticket)
   const isAssigned = ({ name }: ServiceConfig) =>
     node.ordered.services.some(
