@@ -28,7 +28,7 @@ export function forceToPost(node: ServiceState, now: Instant): Pick<Summary, "fo
 }
 
 /** It is stored, because the witness cannot be asked in an emergency. */
-export function noteWitnessRelease(step: ServiceStep, reply: Reply): void {
+export function noteWitnessVersion(step: ServiceStep, reply: Reply): void {
   const isWitnessOlder = reply.relays_force ? undefined : true
   if (isWitnessOlder !== step.node.durable.state.isWitnessOlder) persist(step, { isWitnessOlder })
 }

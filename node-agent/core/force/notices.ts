@@ -19,7 +19,13 @@ import { holderHeard } from "../ticket/reports/status.ts"
 import { boundTo, updateTicket } from "../ticket/site-vote.ts"
 import { holdsTicket, isForeignTicket } from "../ticket/votes.ts"
 import { completeIfDue, dropForce, sharedTickets } from "./end.ts"
-import { announceOverlap, raiseOverlap, repeatForceNews, reportWritesSince, tell } from "./overlap.ts"
+import {
+  announceOverlap,
+  raiseOverlap,
+  repeatForceNews,
+  reportWritesSince,
+  sendForceMessage,
+} from "./overlap.ts"
 
 type Notice = SiteMessage & { readonly kind: "force" }
 
@@ -63,7 +69,7 @@ function isActing(node: ServiceState, now: Instant): boolean {
 export function sendNotice(step: ServiceStep, to: NodeId): void {
   const { forced } = step.node
   if (forced === undefined || forced.undoneBy !== undefined) return
-  tell(step, to, {
+  sendForceMessage(step, to, {
     kind: "force",
     force: forced.force,
     age: millis(Math.floor(elapsed(forced.since, step.now))),
@@ -76,7 +82,7 @@ export function onNotice(step: ServiceStep, from: NodeId, { force, age }: Notice
   if (node.forced?.force.id !== force.id) {
     const since = instant(now - age)
     const past = outcomeOf(step, force, since)
-    if (past !== undefined) return tell(step, from, { kind: "force-over", ...past })
+    if (past !== undefined) return sendForceMessage(step, from, { kind: "force-over", ...past })
     if (!mayYield(node, force, since)) return
     reportOverlap(step, force, since)
     if (force.off.includes(node.self.id)) reportWritesSince(step, force, since)
@@ -143,7 +149,7 @@ export function onForceOver(step: ServiceStep, { id, outcome }: PastForce): void
     dropForce(step, outcome)
     return isHere ? enterGather(step, "force-ended", undefined) : undefined
   }
-  for (const peer of node.peers.keys()) tell(step, peer, { kind: "force-over", id, outcome })
+  for (const peer of node.peers.keys()) sendForceMessage(step, peer, { kind: "force-over", id, outcome })
   for (const activation of node.activations.values())
     if (isFollowed(activation)) giveUp(step, activation, `the forced quorum is ${outcome}`)
   const undoneBy = persist(step, { pastForce: { id, outcome } })

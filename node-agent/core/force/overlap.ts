@@ -56,7 +56,8 @@ export function repeatForceNews(step: ServiceStep): void {
 export function sendForceNews(step: ServiceStep, peer: NodeId): void {
   const { durable, wall } = step.node
   const { forceNews } = durable.state
-  if (forceNews?.to.includes(peer)) tell(step, peer, { kind: "force-news", news: forceNews.news, wall })
+  if (forceNews?.to.includes(peer))
+    sendForceMessage(step, peer, { kind: "force-news", news: forceNews.news, wall })
 }
 
 export function onForceNews(
@@ -66,7 +67,7 @@ export function onForceNews(
 ): void {
   const { node, now } = step
   const { id, site } = news
-  tell(step, from, { kind: "force-news-heard", id })
+  sendForceMessage(step, from, { kind: "force-news-heard", id })
   if ("detail" in news) {
     raiseOverlap(step, news)
     return
@@ -88,7 +89,7 @@ export function onForceNewsHeard(step: ServiceStep, from: NodeId, id: string): v
 }
 
 /** Unlike `send`, this also reaches the nodes that have not yielded. */
-export function tell(step: ServiceStep, to: NodeId, message: SiteMessage): void {
+export function sendForceMessage(step: ServiceStep, to: NodeId, message: SiteMessage): void {
   const { sessions } = step.node
   if ((versionWith(sessions, to) ?? 0) < forcesQuorum) return
   const bytes = sealTo(sessions, to, { kind: "site", text: asciiJson(message) })

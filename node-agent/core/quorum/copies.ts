@@ -10,7 +10,7 @@ import { beginAct, endAct, isDriving, updateView } from "./view.ts"
 import { postSoon } from "./witness-state.ts"
 
 /** Which run of the agent is posting, and whether any peer has answered it. */
-export function startOf({ startId, sessions, peers }: QuorumState): Pick<Summary, "start" | "alone"> {
+export function startToPost({ startId, sessions, peers }: QuorumState): Pick<Summary, "start" | "alone"> {
   if (startId === undefined) return {}
   const isAlone = [...peers.keys()].every((id) => peerIncarnation(sessions, id) === undefined)
   return isAlone ? { start: startId, alone: true } : { start: startId }

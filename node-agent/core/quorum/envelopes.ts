@@ -23,7 +23,7 @@ import {
 import type { RegisteredConfiguration, Reply, Summary } from "../../../protocol/witness/summaries.ts"
 import { asciiJson } from "../step/json.ts"
 import type { RingKeyName } from "../step/ring-keys.ts"
-import { isOpenToWitness } from "./sealing.ts"
+import { usesClearMemos } from "./sealing.ts"
 import type { QuorumState } from "./state.ts"
 
 /** The size of a memo before it is compressed and sealed. A clear one has at most `memoBytesMax`. */
@@ -92,7 +92,7 @@ function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): Leas
     const binding = memoBinding(node, { name: claim.name, version: base + 1, label, signed })
     return formatEnvelope({ label, sealed: key.seal(binding, content) })
   }
-  if (!isOpenToWitness(node)) {
+  if (!usesClearMemos(node)) {
     // The witness must refuse a memo that is too large for the ring, however well it compresses.
     const length = text.length > sealedMemoCharactersMax ? text.length : 0
     return { ...claim, memo: { base, text: envelope(text, "").padEnd(length) } }
@@ -143,7 +143,7 @@ function openConfiguration(
 function openMemo(node: QuorumState, keys: EnvelopeKeys, name: LeaseName, { version, text }: Memo): Memo {
   if (text === "") return { version, text }
   const { clear, envelope } = partsOf(text)
-  const isOpen = isOpenToWitness(node)
+  const isOpen = usesClearMemos(node)
   if (isOpen && clear !== undefined) return { version, text: clear }
   if (envelope === undefined) return { version, text: "", unopened: "clear" }
   const { label } = envelope

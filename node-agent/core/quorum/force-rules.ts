@@ -7,7 +7,7 @@ import type { QuorumState } from "./state.ts"
 export const epochLeap = 1024
 
 /** The witness has not counted a leap, so claims name it. Far higher epochs are a faulty witness's. */
-export function leapedEpoch({ ordered: { voiceEpoch } }: QuorumState): { readonly above?: Epoch } {
+export function epochToExceed({ ordered: { voiceEpoch } }: QuorumState): { readonly above?: Epoch } {
   return voiceEpoch >= epochLeap && voiceEpoch < 2 ** 31 ? { above: voiceEpoch } : {}
 }
 

@@ -9,7 +9,7 @@ import { type LeaseAnswer, type LeaseClaim, quorumLease } from "../../../protoco
 import { enterGather } from "../ring/membership.ts"
 import { order } from "../ring/token.ts"
 import { log, markWrite, persist } from "../step/step.ts"
-import { isColdHalf, leapedEpoch, mayBeForcedElsewhere, yieldsQuorumLease } from "./force-rules.ts"
+import { epochToExceed, isColdHalf, mayBeForcedElsewhere, yieldsQuorumLease } from "./force-rules.ts"
 import { admitMemo, noteStoredMemo } from "./memo.ts"
 import { hasQuorum } from "./rights.ts"
 import type { QuorumState, QuorumStep, View } from "./state.ts"
@@ -46,7 +46,7 @@ export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseCl
     members: view.members,
     votes: votesOf(node.config, node.self.site, view.members),
     ownsService: step.above.isOwner(node),
-    ...leapedEpoch(node),
+    ...epochToExceed(node),
     ttl: node.config.timings.voiceTtl,
     seen: seen === undefined ? undefined : { epoch: seen.epoch, seq: seen.seq },
     waited: waitedOut(node, name, now),

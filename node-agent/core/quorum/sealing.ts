@@ -17,7 +17,7 @@ export function olderAgents({ durable }: QuorumState): readonly NodeId[] {
 }
 
 /** Whether this node writes and accepts clear memos, which the witness can read and forge. */
-export function isOpenToWitness(node: QuorumState): boolean {
+export function usesClearMemos(node: QuorumState): boolean {
   return olderAgents(node).length > 0
 }
 

@@ -24,9 +24,9 @@ export function followServices(step: ServiceStep, before: ClusterConfig): void {
       effects.push({ kind: "write-lease", service, epoch, deadline: undefined })
   // A change from another site can replace a running primary. It has to report as a replica again.
   for (const service of node.replicas.keys()) if (!stays(service)) update(node, service, { waits: undefined })
-  node.added = node.config.services
+  node.addedServices = node.config.services
     .map(({ name }) => name)
-    .filter((name) => node.added?.includes(name) || !node.activations.has(name))
+    .filter((name) => node.addedServices?.includes(name) || !node.activations.has(name))
   node.activations = new Map(
     node.config.services.map(({ name }) => {
       const known = stays(name) ? node.activations.get(name) : undefined

@@ -41,27 +41,27 @@ export interface FileTerms {
 }
 
 /** Terms that several services have in common, as members report them. */
-export interface SharedTerms extends Omit<ServiceTerms, "service"> {
+export interface GroupedTerms extends Omit<ServiceTerms, "service"> {
   readonly services: readonly ServiceName[]
 }
 
 /** Space in reports is limited. Beyond this many distinct terms, they are merged into the strictest. */
-const sharedMax = 4
+const groupsMax = 4
 
-export function shared(all: readonly ServiceTerms[]): readonly SharedTerms[] {
-  const groups = new Map<string, SharedTerms>()
+export function groupByTerms(all: readonly ServiceTerms[]): readonly GroupedTerms[] {
+  const groups = new Map<string, GroupedTerms>()
   for (const { service, ...terms } of all) {
     const key = JSON.stringify(terms)
     const { services = [] } = groups.get(key) ?? {}
     groups.set(key, { services: [...services, service], ...terms })
   }
   const [first, ...rest] = all
-  if (groups.size <= sharedMax || first === undefined) return [...groups.values()]
+  if (groups.size <= groupsMax || first === undefined) return [...groups.values()]
   const { service: _, ...most } = rest.reduce(strictest, first)
   return [{ services: all.map(({ service }) => service), ...most }]
 }
 
-export function unshared(all: readonly SharedTerms[]): readonly ServiceTerms[] {
+export function ungroup(all: readonly GroupedTerms[]): readonly ServiceTerms[] {
   return all.flatMap(({ services, ...terms }) => services.map((service) => ({ service, ...terms })))
 }
 
@@ -134,7 +134,7 @@ export function mergedTerms(all: readonly ServiceTerms[]): readonly ServiceTerms
 }
 
 function strictest(a: ServiceTerms, b: ServiceTerms): ServiceTerms {
-  const isByTime = a.fencedAfter !== null && b.fencedAfter !== null
+  const bothFenceByWaiting = a.fencedAfter !== null && b.fencedAfter !== null
   const sameWatchdogs = JSON.stringify(a.watchdogs) === JSON.stringify(b.watchdogs)
   return {
     service: a.service,
@@ -142,7 +142,7 @@ function strictest(a: ServiceTerms, b: ServiceTerms): ServiceTerms {
     tickets: [...new Set([...a.tickets, ...b.tickets])].sort(),
     sites: [...new Set([...a.sites, ...b.sites])].sort(),
     witness: [...new Set([...a.witness, ...b.witness])].sort(),
-    fencedAfter: isByTime ? millis(Math.max(a.fencedAfter, b.fencedAfter)) : null,
+    fencedAfter: bothFenceByWaiting ? millis(Math.max(a.fencedAfter, b.fencedAfter)) : null,
     ...(sameWatchdogs && a.watchdogs !== undefined ? { watchdogs: a.watchdogs } : {}),
   }
 }

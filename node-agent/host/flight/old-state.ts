@@ -128,6 +128,15 @@ const conversions: readonly Conversion[] = [
   { path: "", convert: added({ relayed: [] }) },
   { path: "tickets.*.pledge", convert: asUncontested },
   { path: "", convert: withReceipts },
+  {
+    path: "",
+    convert: renamed({
+      doubles: "dualActiveServices",
+      added: "addedServices",
+      expected: "expectedObstacles",
+      unseenFencedFrom: "fenceUnseenNodesFrom",
+    }),
+  },
 ]
 
 /** Modifies `state` in place. `state` comes from a flight record: no keys, functions or cryptography. */

@@ -13,7 +13,7 @@ import type { ReportedEvent, Shedding } from "../../../protocol/witness/summarie
 import { above } from "../../core/above.ts"
 import { knownDifferences } from "../../core/configuration/own-file.ts"
 import { type ChangeProgress, changeProgress } from "../../core/configuration/progress.ts"
-import { startOf } from "../../core/quorum/copies.ts"
+import { startToPost } from "../../core/quorum/copies.ts"
 import { firstContact, isQuarantine } from "../../core/quorum/pin.ts"
 import { hasQuorum, quorumUntil } from "../../core/quorum/rights.ts"
 import { olderAgents } from "../../core/quorum/sealing.ts"
@@ -397,7 +397,7 @@ function witnessStatus(node: NodeState, now: Instant): NodeStatus["witness"] {
 /** Omits reasons that another member or an operator has resolved since the witness's last reply. */
 function reasonNow(node: NodeState): string | undefined {
   const { reason, pin, quarantine } = node.witness
-  if (reason === "node-runs-elsewhere" && startOf(node).alone !== true) return undefined
+  if (reason === "node-runs-elsewhere" && startToPost(node).alone !== true) return undefined
   if (reason === firstContact) return pin === undefined ? reason : undefined
   return reason !== undefined && isQuarantine(reason) ? quarantine : reason
 }
@@ -448,7 +448,7 @@ function serviceStatus(
     down: placement?.kind === "nowhere" || (placement?.kind === "turn-off" && state !== "running"),
     findings: findingsOf(node, record.service),
     unstopped_at: unstoppedAt(node, record.service),
-    dual_active: node.doubles.has(record.service) || undefined,
+    dual_active: node.dualActiveServices.has(record.service) || undefined,
     unable: unableNodes(node, record.service),
     impairment: phase && impairmentIn(phase),
     pointer_faults: pointerFaults(node, record.service),

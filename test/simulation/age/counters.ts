@@ -87,7 +87,7 @@ export const counters: readonly Counter[] = [
     name: "quorum epoch",
     paths: ["node.ordered.voiceEpoch", "**.{voiceEpoch,voice}", "**.{epoch,ended}.1"],
     kind: "lasts",
-    // Above this, a claim no longer names the leap of a forced quorum (`leapedEpoch`).
+    // Above this, a claim no longer names the leap of a forced quorum (`epochToExceed`).
     limit: 2 ** 31,
     perSecond: eachSecond / 2,
     setter: set.quorumEpoch,

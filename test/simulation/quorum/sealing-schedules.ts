@@ -1,5 +1,5 @@
 /** What nodes leave at the witness, amid forgeries, rotations and upgrades. Each schedule throws if a rule breaks. */
-import { isOpenToWitness } from "../../../node-agent/core/quorum/sealing.ts"
+import { usesClearMemos } from "../../../node-agent/core/quorum/sealing.ts"
 import { unsealed } from "../../../node-agent/status/preview/stand-in-cipher.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { protocolVersions } from "../../../protocol/version.ts"
@@ -87,7 +87,7 @@ function upgraded(): World {
     world.host(id).versions = protocolVersions
     rejoin(world, id)
   }
-  must(!isOpenToWitness(world.core(1)) && !isOpenToWitness(world.core(2)), "both nodes have switched")
+  must(!usesClearMemos(world.core(1)) && !usesClearMemos(world.core(2)), "both nodes have switched")
   return world
 }
 
@@ -212,13 +212,13 @@ export const schedules = {
     runsAt(world, 1)
     for (const id of [1, 2, 3, 4]) {
       world.run(15_000)
-      must(isOpenToWitness(world.core(1)), "an older agent at any site keeps memos clear")
+      must(usesClearMemos(world.core(1)), "an older agent at any site keeps memos clear")
       world.kill(id)
       world.host(id).versions = protocolVersions
       rejoin(world, id)
     }
     world.run(20_000)
-    must(![1, 2, 3, 4].some((id) => isOpenToWitness(world.core(id))), "all nodes have switched")
+    must(![1, 2, 3, 4].some((id) => usesClearMemos(world.core(id))), "all nodes have switched")
     const lost = (world.active(ledger)[0] ?? 0) <= 2 ? [1, 2] : [3, 4]
     world.powerOff(...lost)
     until(world, "the other site takes over", () => world.active(ledger).some((id) => !lost.includes(id)))

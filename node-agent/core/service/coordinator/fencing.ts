@@ -198,13 +198,13 @@ export function onFenceFailed(step: ServiceStep, operation: number, reason: stri
 /** When attempts become due, if a service is still blocked then. */
 export function nextFencing(node: ServiceState): readonly Instant[] {
   const again = node.fencing.filter((attempt) => attempt.outcome === "failed").map((attempt) => attempt.again)
-  return [...again, node.unseenFencedFrom]
+  return [...again, node.fenceUnseenNodesFrom]
 }
 
 /** After a confirmation, another attempt is due only if it would vouch for more. */
 function isDue({ node, now }: ServiceStep, target: NodeId): boolean {
   const vouched = vouchedNow(node, target)
-  if (vouched.incarnation === 0 && now < node.unseenFencedFrom) return false
+  if (vouched.incarnation === 0 && now < node.fenceUnseenNodesFrom) return false
   const attempt = attemptOf(node, target)
   if (attempt === undefined) return true
   if (attempt.outcome === "failed") return attempt.again <= now
@@ -228,7 +228,7 @@ export function fencingDelay(node: ServiceState, now: Instant): number {
     const since = node.links.peers.get(id)?.newSince
     return since !== undefined && now < after(since, startupGrace)
   }
-  return now < node.unseenFencedFrom || node.view?.members.some(isNew) ? silentMax : 0
+  return now < node.fenceUnseenNodesFrom || node.view?.members.some(isNew) ? silentMax : 0
 }
 
 function begin(step: ServiceStep, target: NodeId): void {

@@ -35,7 +35,7 @@ export function placementInputs(node: ServiceState): readonly unknown[] {
     node.self,
     node.pauses,
     node.startId,
-    node.added,
+    node.addedServices,
     node.highWater,
     node.durable.state.beforeForce,
     node.fenceCalls,

@@ -247,7 +247,7 @@ function assignWhenFenced(node: ServiceState, situation: Situation, target: Node
   const [first] = open
   if (first === undefined) return { kind: "assign", node: target }
   // Nodes that are up report on a new service as soon as they have probed it.
-  return node.added?.includes(service.name) && open.every((id) => isPresentElsewhere(node, id))
+  return node.addedServices?.includes(service.name) && open.every((id) => isPresentElsewhere(node, id))
     ? hold({ code: "stop-unconfirmed", node: nameOf(node, first) })
     : { kind: "blocked", nodes: open }
 }

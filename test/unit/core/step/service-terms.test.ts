@@ -2,11 +2,11 @@
 import { expect, test } from "vitest"
 import {
   differing,
+  groupByTerms,
   mergedTerms,
   type ServiceTerms,
-  shared,
   termsIn,
-  unshared,
+  ungroup,
 } from "../../../../node-agent/core/step/service-terms.ts"
 import { millis, nodeId, serviceName, siteId, ticketName } from "../../../../protocol/units.ts"
 import { node as nodeOf, service } from "../../../support/config-builder.ts"
@@ -61,7 +61,7 @@ test("a report has room for the terms of the largest cluster", () => {
     }),
   )
   const alike = all.map((each) => ({ ...each, fencedAfter: millis(20) }))
-  expect(unshared(shared(alike))).toEqual(alike)
-  expect(JSON.stringify(shared(all)).length).toBeLessThan(2000)
-  expect(unshared(shared(all)).map(({ fencedAfter }) => fencedAfter)).toEqual(new Array(32).fill(31))
+  expect(ungroup(groupByTerms(alike))).toEqual(alike)
+  expect(JSON.stringify(groupByTerms(all)).length).toBeLessThan(2000)
+  expect(ungroup(groupByTerms(all)).map(({ fencedAfter }) => fencedAfter)).toEqual(new Array(32).fill(31))
 })
