@@ -4,7 +4,6 @@
  */
 
 import { randomBytes } from "node:crypto"
-import { never } from "../../protocol/assert.ts"
 import { reasonOf } from "../../protocol/result.ts"
 import type { Instant } from "../../protocol/units.ts"
 import { ActiveConfiguration, type Configured } from "../control/active-configuration.ts"
@@ -28,7 +27,6 @@ import { FlightRecorder } from "../host/flight/recorder.ts"
 import {
   forOthers,
   type Handover,
-  type HostEffect,
   monotonicNow,
   RightsClock,
   rawClock,
@@ -48,6 +46,7 @@ import { createLeaseFiles } from "./leases.ts"
 import { Links } from "./links.ts"
 import { MarksFile } from "./marks-file.ts"
 import { OwnAddresses } from "./own-addresses.ts"
+import { type ExitEffect, type Performers, perform } from "./perform.ts"
 import { RunLoop } from "./run-loop.ts"
 import { exitUnfinished, Shutdown } from "./shutdown.ts"
 import { StartGuard } from "./start-guard.ts"
@@ -329,7 +328,35 @@ class Agent {
     })
   }
 
+  #performers(): Performers {
+    return {
+      node: this.#node,
+      clock: this.#clock,
+      active: this.#active,
+      links: this.#links,
+      state: this.#state,
+      marks: this.#marks,
+      leases: this.#leases,
+      gate: this.#gate,
+      control: this.#control,
+      housekeeper: this.#housekeeper,
+      watchdog: this.#watchdog,
+      guard: this.#guard,
+      keys: this.#keys,
+      feedAfterStep: () => {
+        this.#isFeedDue = true
+      },
+      disarmWatchdog: () => {
+        this.#disarmed = this.#watchdog.disarm()
+      },
+      keepRecord: (reason) => void this.#keepRecord(reason),
+      log: (level, event, fields) => this.#log(level, event, fields),
+      exit: (effect) => void this.#exit(effect),
+    }
+  }
+
   #createLoop(): RunLoop {
+    const performers = this.#performers()
     return new RunLoop({
       machine: {
         step: (event, now) => step(this.#node, event, now),
@@ -340,7 +367,7 @@ class Agent {
       before: () => this.#suspended(),
       perform: (effect) => {
         this.#handover ??= this.#clock.forOneStep()
-        this.#perform(forOthers(this.#keys.sealed(this.#node, effect), this.#handover))
+        perform(performers, forOthers(this.#keys.sealed(this.#node, effect), this.#handover))
       },
       completed: (event, effects, at) => this.#completed(event, effects, at),
       housekeeping: this.#housekeeper,
@@ -365,74 +392,6 @@ class Agent {
     const { dropped } = this.#node
     this.#deliver({ kind: "datagram-received", link, bytes })
     return this.#node.dropped === dropped
-  }
-
-  #perform(effect: HostEffect): void {
-    switch (effect.kind) {
-      case "send":
-        this.#links.send(effect)
-        break
-      case "persist":
-        this.#state.write(effect.write, effect.state)
-        break
-      case "store-marks":
-        this.#marks.write(effect.marks, this.#node)
-        break
-      case "write-lease":
-        this.#leases.write(effect.service, effect)
-        this.#gate.set(effect.service, effect.deadline)
-        break
-      case "post-summary":
-      case "prepare-service":
-      case "start-service":
-      case "drain-service":
-      case "stop-service":
-      case "replicate":
-      case "keep-clone":
-      case "look-at-service":
-      case "fence-node":
-      case "permit-fence":
-      case "answer-question":
-        this.#housekeeper.status.beforeEffect(effect, this.#clock.now)
-        this.#control.effect(effect)
-        break
-      case "arm-watchdog":
-      case "set-watchdog":
-      case "pause-watchdog":
-      case "resume-watchdog":
-        this.#watchdog.carryOut(effect)
-        break
-      case "feed-watchdog":
-        this.#isFeedDue = true
-        break
-      case "disarm-watchdog":
-        this.#disarmed = this.#watchdog.disarm()
-        break
-      case "answer-operator":
-        this.#control.answer({ kind: "answer", request: effect.request, result: effect.result })
-        break
-      case "adopt-machine":
-        this.#control.answer({ kind: "answer", request: effect.request, result: this.#guard.adopt() })
-        break
-      case "change-ring-keys":
-      case "seal-ring-key":
-        void this.#keys.carryOut(effect)
-        break
-      case "keep-record":
-        void this.#keepRecord(effect.reason)
-        break
-      case "log":
-        this.#log(effect.level, effect.event, effect.fields)
-        break
-      case "reconfigure":
-        this.#active.change(effect)
-        break
-      case "exit":
-        void this.#exit(effect)
-        break
-      default:
-        never(effect)
-    }
   }
 
   /** Reports a problem with a file that no service depends on. */
@@ -474,7 +433,7 @@ class Agent {
     this.#control.report({ kind: "log", line: { at: wallNow(), level, event, fields } })
   }
 
-  async #exit({ reason, next, isLate, keepsServices }: Extract<HostEffect, { kind: "exit" }>): Promise<void> {
+  async #exit({ reason, next, isLate, keepsServices }: ExitEffect): Promise<void> {
     this.#log("info", "agent-ending", { reason })
     this.#loop.stop()
     this.#links.close()
