@@ -125,7 +125,7 @@ function printReasons({ services }: Outcome): void {
   const lines = services.flatMap(({ service, why }) =>
     why === undefined ? [] : `${service} does not run: ${why}`,
   )
-  for (const line of lines.length === 0 ? [] : ["", ...lines]) print(line)
+  if (lines.length > 0) for (const line of ["", ...lines]) print(line)
 }
 
 /** Replaces the last line of a terminal. */

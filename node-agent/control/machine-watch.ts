@@ -8,8 +8,14 @@ import { parseJson } from "../../protocol/json.ts"
 import type { ControlEvent } from "./messages.ts"
 
 export const watchedChecks = [
-  ...["optical-power", "interface-errors", "memory-errors", "cpu-throttling"],
-  ...["cpu-pressure", "memory-pressure", "io-pressure", "disk-space"],
+  "optical-power",
+  "interface-errors",
+  "memory-errors",
+  "cpu-throttling",
+  "cpu-pressure",
+  "memory-pressure",
+  "io-pressure",
+  "disk-space",
 ]
 
 /** In ms. Each run takes about half a second of CPU time. */

@@ -16,13 +16,43 @@ export function storageByName(name: string): Storage {
 
 /** Software that needs exclusive use of a disk. */
 const diskNames = [
-  ...["filesystem", "mount", "lvm", "zfs", "zpool", "raid1", "mdraid", "drbd", "crypt", "vdo-vol"],
+  "filesystem",
+  "mount",
+  "lvm",
+  "zfs",
+  "zpool",
+  "raid1",
+  "mdraid",
+  "drbd",
+  "crypt",
+  "vdo-vol",
   "virtualdomain",
 ]
 
 /** Software that exports a disk or runs a database. */
 const dataNames = [
-  ...["exportfs", "nfs-server", "nfs-kernel-server", "nfsserver", "iscsi", "nvmet", "smb-share"],
-  ...["postgres", "pgsql", "pg_", "mysql", "mariadb", "galera", "mongo", "redis", "valkey", "influx"],
-  ...["oracle", "db2", "sybase", "sapdatabase", "slapd", "etcd", "minio"],
+  "exportfs",
+  "nfs-server",
+  "nfs-kernel-server",
+  "nfsserver",
+  "iscsi",
+  "nvmet",
+  "smb-share",
+  "postgres",
+  "pgsql",
+  "pg_",
+  "mysql",
+  "mariadb",
+  "galera",
+  "mongo",
+  "redis",
+  "valkey",
+  "influx",
+  "oracle",
+  "db2",
+  "sybase",
+  "sapdatabase",
+  "slapd",
+  "etcd",
+  "minio",
 ]

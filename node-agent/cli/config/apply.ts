@@ -153,12 +153,13 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
     await refuseForeignKey(step, runtimeDirectory)
   }
   for (const line of transferLines(steps, status, destroyed)) print(line)
-  for (const { name, replicas } of change.isByHand ? active.services : [])
-    if (replicas === true && !read.value.services.some((each) => each.name === name))
-      print({
-        warning: `all instances of ${name} stay replicas. To keep using a database: quorumbeat service remove ${name}`,
-      })
-  for (const line of isPossible ? changeRiskLines(active, next) : []) print(line)
+  if (change.isByHand)
+    for (const { name, replicas } of active.services)
+      if (replicas === true && !read.value.services.some((each) => each.name === name))
+        print({
+          warning: `all instances of ${name} stay replicas. To keep using a database: quorumbeat service remove ${name}`,
+        })
+  if (isPossible) for (const line of changeRiskLines(active, next)) print(line)
   for (const line of firstStartLines(active, next)) print(line)
   for (const line of lowerTokenLines(active, next, status)) print(line)
   for (const site of destroyed) print(planWithout(site, active))

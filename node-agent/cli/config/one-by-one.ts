@@ -26,12 +26,13 @@ export function filesOneByOne(
   const sites = changedSites(active, next).sort((a, b) => Number(b === own) - Number(a === own))
   const files: string[] = []
   let file = previous
-  for (const site of sites.length > 1 ? sites : []) {
-    file = withTableOf(file, text, "site", site)
-    for (const { id, name } of next.nodes.filter((node) => node.site === site))
-      if (isIn(active, id)) file = withTableOf(file, text, "node", name)
-    files.push(file)
-  }
+  if (sites.length > 1)
+    for (const site of sites) {
+      file = withTableOf(file, text, "site", site)
+      for (const { id, name } of next.nodes.filter((node) => node.site === site))
+        if (isIn(active, id)) file = withTableOf(file, text, "node", name)
+      files.push(file)
+    }
   for (const { name, site } of added) {
     if (!active.sites.some((each) => each.name === site)) file = withTableOf(file, text, "site", site)
     file = withTableOf(file, text, "node", name)

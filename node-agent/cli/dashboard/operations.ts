@@ -16,8 +16,15 @@ import { checkTargetSite } from "../operator/target-site.ts"
 
 /** The commands that the dashboard offers. All others need a terminal. */
 const offered = [
-  ...["service-start", "service-stop", "service-move", "maintenance-on", "maintenance-off"],
-  ...["node-standby", "node-online", "fence-confirm", "ticket-move"],
+  "service-start",
+  "service-stop",
+  "service-move",
+  "maintenance-on",
+  "maintenance-off",
+  "node-standby",
+  "node-online",
+  "fence-confirm",
+  "ticket-move",
 ]
 
 const linkToRemove = (route: string): string | undefined => /^DELETE links\/(\d)$/.exec(route)?.[1]

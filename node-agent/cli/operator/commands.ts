@@ -170,8 +170,9 @@ export const node = command("node", {
 async function warnOfMaintained(ended: string | undefined, runtimeDirectory: string): Promise<void> {
   if (ended !== undefined) return
   const { maintenance: isOn, services } = await freshStatus(runtimeDirectory)
-  for (const { name } of isOn ? [] : services.filter((each) => each.maintenance))
-    warn(`${name} stays in maintenance: quorumbeat maintenance off ${name}`)
+  if (!isOn)
+    for (const { name } of services.filter((each) => each.maintenance))
+      warn(`${name} stays in maintenance: quorumbeat maintenance off ${name}`)
 }
 
 function onMaintenance(kind: "maintenance-on" | "maintenance-off", summary: string): Description {

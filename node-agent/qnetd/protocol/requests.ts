@@ -95,9 +95,15 @@ function refused(code: ErrorCode, sequence?: number): Refusal {
 }
 
 const fromClient: readonly number[] = [
-  ...[messageNumbers.preinit, messageNumbers.startTls, messageNumbers.init, messageNumbers.setOption],
-  ...[messageNumbers.echoRequest, messageNumbers.nodeList, messageNumbers.askForVote],
-  ...[messageNumbers.voteInfoReply, messageNumbers.heuristicsChange],
+  messageNumbers.preinit,
+  messageNumbers.startTls,
+  messageNumbers.init,
+  messageNumbers.setOption,
+  messageNumbers.echoRequest,
+  messageNumbers.nodeList,
+  messageNumbers.askForVote,
+  messageNumbers.voteInfoReply,
+  messageNumbers.heuristicsChange,
 ]
 
 function isFromClient(type: number): boolean {

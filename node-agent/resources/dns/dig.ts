@@ -25,9 +25,19 @@ export interface Response {
 /** `-r` ignores ~/.digrc, which could change the output. */
 export function digLine(server: UdpAddress, lookups: readonly Lookup[], keyFile?: string): readonly string[] {
   return [
-    ...[dig, "-r", ...(keyFile === undefined ? [] : ["-k", keyFile]), "-p", String(server.port)],
-    ...[`@${server.host}`, "+tcp", "+norecurse", `+time=${answerSeconds}`, "+tries=1"],
-    ...["+nocmd", "+noquestion", "+noauthority", "+nostats"],
+    dig,
+    "-r",
+    ...(keyFile === undefined ? [] : ["-k", keyFile]),
+    ...["-p", String(server.port)],
+    `@${server.host}`,
+    "+tcp",
+    "+norecurse",
+    `+time=${answerSeconds}`,
+    "+tries=1",
+    "+nocmd",
+    "+noquestion",
+    "+noauthority",
+    "+nostats",
     ...lookups.flatMap(([name, type]) => [`${name}.`, type]),
   ]
 }

@@ -152,9 +152,13 @@ export class NameServer implements Zone {
   #update(lines: readonly string[]): { readonly program: readonly string[]; readonly input: string } {
     const { server, zone, record, secretsFile } = this.config
     const input = [
-      ...[`server ${server.host} ${server.port}`, `zone ${zone}.`, "check-names off"],
+      `server ${server.host} ${server.port}`,
+      `zone ${zone}.`,
+      "check-names off",
       ...[record, this.#marker].map((name) => `prereq nxrrset ${name}. CNAME`),
-      ...[...lines, "send", ""],
+      ...lines,
+      "send",
+      "",
     ].join("\n")
     return { program: [nsupdate, "-v", "-t", String(answerSeconds), "-k", secretsFile], input }
   }

@@ -80,11 +80,27 @@ function found(problems: readonly string[]): MachineCheck {
  */
 const pacemakerAgents: ReadonlySet<string> = new Set([
   ...[
-    ...["ClusterMon", "NodeUtilization", "SysInfo", "azure-events", "azure-events-az", "ethmonitor"],
-    ...["lxd-info", "machine-info", "openstack-info", "ovsmonitor", "pingd", "storage-mon"],
-    ...["galera", "mariadb", "rabbitmq-cluster", "rabbitmq-server-ha"],
+    "ClusterMon",
+    "NodeUtilization",
+    "SysInfo",
+    "azure-events",
+    "azure-events-az",
+    "ethmonitor",
+    "lxd-info",
+    "machine-info",
+    "openstack-info",
+    "ovsmonitor",
+    "pingd",
+    "storage-mon",
+    "galera",
+    "mariadb",
+    "rabbitmq-cluster",
+    "rabbitmq-server-ha",
     // These would report "running" without reserving a disk or taking over connections.
-    ...["Stateful", "conntrackd", "mpathpersist", "sg_persist"],
+    "Stateful",
+    "conntrackd",
+    "mpathpersist",
+    "sg_persist",
   ].map((type) => `ocf:heartbeat:${type}`),
   ...["ClusterMon", "SysInfo", "ping"].map((type) => `ocf:pacemaker:${type}`),
 ])

@@ -69,7 +69,11 @@ const staleName = "quorumbeat.stale_slots"
 const copyOf = (name: string): string => `quorumbeat.${name}`
 
 const names = [
-  ...["synchronous_standby_names", "primary_conninfo", waitsForName, completeName, staleName],
+  "synchronous_standby_names",
+  "primary_conninfo",
+  waitsForName,
+  completeName,
+  staleName,
   ...overridable.map(copyOf),
 ]
 

@@ -39,9 +39,14 @@ export function cleanupUnit(
   const prefix = base.replace(/@.*/, "")
   const names: Readonly<Record<string, string>> = { "%n": id, "%N": base, "%p": prefix }
   const lines = [
-    ...["[Unit]", "DefaultDependencies=no", "CollectMode=inactive-or-failed", "[Service]"],
+    "[Unit]",
+    "DefaultDependencies=no",
+    "CollectMode=inactive-or-failed",
+    "[Service]",
     ...settings.filter((line) => !/^(Exec(Start|Stop|Reload|Condition)|Restart|SuccessExit)/.test(line)),
-    ...["Type=oneshot", "RemainAfterExit=no", `TimeoutStartSec=${timeout}ms`],
+    "Type=oneshot",
+    "RemainAfterExit=no",
+    `TimeoutStartSec=${timeout}ms`,
     ...commands.map((command) => `ExecStart=${command}`),
   ]
   const text = `${lines.join("\n")}\n`.replace(/%./g, (specifier) => names[specifier] ?? specifier)

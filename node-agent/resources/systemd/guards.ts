@@ -150,18 +150,19 @@ export class UnitGuards {
 
   async #wanted(): Promise<readonly { readonly unit: Unit; readonly text: string }[]> {
     const all: { unit: Unit; text: string; service: ServiceName }[] = []
-    for (const { name: service, resources } of this.#isReleased ? [] : (this.#services ?? []))
-      for (const resource of resources) {
-        const [name = agentUnit] = unitNames([resource])
-        if (name === agentUnit) continue
-        const units = unitsOf(await readGroup(systemctl, name, this.#options.resources()))
-        const connections = listed(
-          units.filter(({ Accept }) => Accept === "yes"),
-          "Triggers",
-        )
-        const text = this.#textOf(service, resource.name)
-        for (const unit of units) if (!connections.includes(unit.Id)) all.push({ unit, text, service })
-      }
+    if (!this.#isReleased)
+      for (const { name: service, resources } of this.#services ?? [])
+        for (const resource of resources) {
+          const [name = agentUnit] = unitNames([resource])
+          if (name === agentUnit) continue
+          const units = unitsOf(await readGroup(systemctl, name, this.#options.resources()))
+          const connections = listed(
+            units.filter(({ Accept }) => Accept === "yes"),
+            "Triggers",
+          )
+          const text = this.#textOf(service, resource.name)
+          for (const unit of units) if (!connections.includes(unit.Id)) all.push({ unit, text, service })
+        }
     // The guard of one resource would keep another from starting a unit that they share.
     const isShared = (one: Unit): boolean => all.some(({ unit }) => unit !== one && unit.Id === one.Id)
     return all.filter(({ unit, service }) => !isShared(unit) && !this.#maintained.includes(service))

@@ -28,7 +28,10 @@ const stopAgent = `timeout 10 systemctl stop ${agentUnit} || systemctl stop ${un
 
 const settings = [
   "Description=Handover of Quorumbeat's services at shutdown",
-  ...["Type=oneshot", "RemainAfterExit=yes", "IgnoreOnIsolate=yes", "TimeoutStopSec=infinity"],
+  "Type=oneshot",
+  "RemainAfterExit=yes",
+  "IgnoreOnIsolate=yes",
+  "TimeoutStopSec=infinity",
   // No semicolon: systemd 252 escapes it in a transient unit's file, and `daemon-reload` keeps the backslash.
   `ExecStop=/bin/sh -c "! systemctl is-system-running | grep -q stopping || ${stopAgent}"`,
 ]
@@ -101,7 +104,10 @@ export class ShutdownOrder {
     if ((after === this.#applied && present?.ActiveState === "active") || (await isShuttingDown())) return
     if (present?.LoadState === "loaded") await systemctl("stop", barrier)
     const program = [
-      ...[join(dirname(systemctlPath), "systemd-run"), "--no-block", "--collect", `--unit=${barrier}`],
+      join(dirname(systemctlPath), "systemd-run"),
+      "--no-block",
+      "--collect",
+      `--unit=${barrier}`,
       ...[...settings, `After=${after.replaceAll("\\", "\\\\")}`].map((each) => `--property=${each}`),
       "/bin/true",
     ]

@@ -8,8 +8,13 @@ import type { Hazard } from "./hazards.ts"
 
 /** The ones in `fence-agents`. Others are recognised by their metadata, where they are installed. */
 export const unfencingAgents: readonly string[] = [
-  ...["fence_scsi", "fence_mpath", "fence_brocade", "fence_cisco_mds"],
-  ...["fence_ifmib", "fence_sanbox2", "fence_compute"],
+  "fence_scsi",
+  "fence_mpath",
+  "fence_brocade",
+  "fence_cisco_mds",
+  "fence_ifmib",
+  "fence_sanbox2",
+  "fence_compute",
 ]
 
 export function unfencingRefusal(agent: string): string {

@@ -120,17 +120,18 @@ export function noteSummary(
     ...watch.nodes,
     [summary.node]: { ...watch.nodes[summary.node], state: watch.nodes[summary.node]?.state, heardAt: now },
   }
-  for (const { node, state, incarnation } of isReporting ? summary.state.nodes : []) {
-    if (siteOf(configuration, node) !== summary.site) continue
-    const before = nodes[node]
-    const change = { node, before, after: state, name: nameOfNode(configuration, node) }
-    events.push(...nodeEvents(change, summary, now))
-    const alive = state === "alive" ? incarnation : undefined
-    nodes = {
-      ...nodes,
-      [node]: { state, heardAt: before?.heardAt, incarnation: alive ?? before?.incarnation },
+  if (isReporting)
+    for (const { node, state, incarnation } of summary.state.nodes) {
+      if (siteOf(configuration, node) !== summary.site) continue
+      const before = nodes[node]
+      const change = { node, before, after: state, name: nameOfNode(configuration, node) }
+      events.push(...nodeEvents(change, summary, now))
+      const alive = state === "alive" ? incarnation : undefined
+      nodes = {
+        ...nodes,
+        [node]: { state, heardAt: before?.heardAt, incarnation: alive ?? before?.incarnation },
+      }
     }
-  }
   const noted = noteServices(
     watch.services ?? {},
     isReporting ? summary : { ...summary, state: { ...summary.state, services: [] } },

@@ -54,8 +54,14 @@ function wholeDocument(title: string, assets: string, body: string): string {
 export const securityHeaders: Readonly<Record<string, string>> = {
   "content-security-policy": [
     "default-src 'none'",
-    ...["script-src 'self'", "style-src 'self'", "connect-src 'self'", "worker-src 'self'", "img-src 'self'"],
-    ...["base-uri 'none'", "form-action 'self'", "frame-ancestors 'none'"],
+    "script-src 'self'",
+    "style-src 'self'",
+    "connect-src 'self'",
+    "worker-src 'self'",
+    "img-src 'self'",
+    "base-uri 'none'",
+    "form-action 'self'",
+    "frame-ancestors 'none'",
   ].join("; "),
   "cache-control": "no-store",
   // With `no-referrer`, browsers would not send the origin of a form.

@@ -28,8 +28,9 @@ export function withSite(
     file = file.set([...node, "wan"], wanText(wan))
     if (wanBind !== undefined) file = file.set([...node, "wan_bind"], wanText(wanBind))
   }
-  for (const { name, sites } of file.get(["ticket", 0]) === undefined ? tickets : [])
-    file = file.put("ticket", `[[ticket]]\nname = ${inline(name)}\nsites = ${inline(sites)}\n`)
+  if (file.get(["ticket", 0]) === undefined)
+    for (const { name, sites } of tickets)
+      file = file.put("ticket", `[[ticket]]\nname = ${inline(name)}\nsites = ${inline(sites)}\n`)
   return file.text
 }
 

@@ -39,8 +39,9 @@ export function entriesOf(
     const remark = isReplaced ? needless("another line sets it") : remarkOn(statement)
     if (own.length === 0) entries.push({ ...remark, file, line, setting })
     for (const { verdict, reason } of own) entries.push({ verdict, file, line, setting, reason })
-    for (const word of isKeyword(keyword) ? values.slice(1).filter(isKeyword) : [])
-      entries.push({ verdict: "lost", file, line, setting: `${path}${word}`, reason: secondKeyword })
+    if (isKeyword(keyword))
+      for (const word of values.slice(1).filter(isKeyword))
+        entries.push({ verdict: "lost", file, line, setting: `${path}${word}`, reason: secondKeyword })
     for (const child of children) visit(child, `${setting}: `)
   }
   const known = new Map<Statement | undefined, ReadonlySet<string>>()

@@ -91,8 +91,9 @@ function roleOf(block: Statement, instances: readonly Statement[], file: NodeFil
     commandsOf(each, instances.includes(each) ? priorityOf(each) : 0, file, notes),
   )
   const tracks = blocks.flatMap((each) => tracksOf(each, devices, file, notes))
-  for (const each of tracks.some(({ weight }) => weight > 0) ? instances : [])
-    notes.add(setting(each, "notify"), "changed", "its last argument is the priority without any weights")
+  if (tracks.some(({ weight }) => weight > 0))
+    for (const each of instances)
+      notes.add(setting(each, "notify"), "changed", "its last argument is the priority without any weights")
   for (const each of [...named(block.children, "group"), ...linesOf(block, "group")])
     notes.add(each, "kept", "the instances are one service")
   const everything = blocks.flatMap(descendants)

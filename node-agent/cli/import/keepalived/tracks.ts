@@ -96,8 +96,9 @@ function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | un
       "watches keepalived, which stops at the cut-over; import a copy without this line",
     )
   }
-  for (const each of probe ? definition.children : [])
-    if (!knownInTracks.test(each.keyword)) notes.add(each, "lost", unknownKeyword)
+  if (probe)
+    for (const each of definition.children)
+      if (!knownInTracks.test(each.keyword)) notes.add(each, "lost", unknownKeyword)
   if (definition.index < line.index) notes.add(definition, "kept", "a check")
   else
     notes.add(definition, "changed", "a check, although keepalived ignores one that is defined after its use")

@@ -147,11 +147,12 @@ export class Constraints {
       const listed = ordering === "listed" ? this.#ofSet(set).toReversed() : this.#ofSet(set)
       const isChain = truthOf(sequential) !== false
       const isApart = (text: string | undefined): boolean => (scoreOf(text) ?? 0) < 0
-      for (const [index, each] of isChain ? listed.entries() : [])
-        colocate(
-          this.#pairs(set, [each], listed.slice(isApart(score) ? 0 : Math.max(index - 1, 0), index)),
-          score,
-        )
+      if (isChain)
+        for (const [index, each] of listed.entries())
+          colocate(
+            this.#pairs(set, [each], listed.slice(isApart(score) ? 0 : Math.max(index - 1, 0), index)),
+            score,
+          )
       // A set depends on the next one. Of a chain, only one end is tied to the neighbouring set.
       const usesEnds = isChain && !isApart(given.score)
       colocate(this.#pairs(set, previous, usesEnds ? listed.slice(-1) : listed))
@@ -206,8 +207,13 @@ export class Constraints {
     let needsAll: string | undefined
     for (const set of sets) {
       const listed = this.#ofSet(set)
-      for (const [index, each] of truthOf(set.attributes.sequential) === false ? [] : listed.entries())
-        order(this.#pairs(set, [each], listed.slice(index + 1, index + 2)), undefined, kindOf(set.attributes))
+      if (truthOf(set.attributes.sequential) !== false)
+        for (const [index, each] of listed.entries())
+          order(
+            this.#pairs(set, [each], listed.slice(index + 1, index + 2)),
+            undefined,
+            kindOf(set.attributes),
+          )
       order(this.#pairs(set, previous, listed), needsAll)
       previous = listed
       needsAll = set.attributes["require-all"]

@@ -66,8 +66,9 @@ export function readMembership(file: string, text: string, cib: Cib, given: Give
   const breaksTies = setting("quorum.auto_tie_breaker")
   const tieBreaker = nodes.at(id === "highest" ? index : Math.max(index, 0))?.name
   const isOn = breaksTies?.value === "1"
-  for (const line of isOn ? [breaksTies, chosen] : [])
-    decide(line, "changed", `tie_breaker = "${tieBreaker}", if the votes are even and there is no witness`)
+  if (isOn)
+    for (const line of [breaksTies, chosen])
+      decide(line, "changed", `tie_breaker = "${tieBreaker}", if the votes are even and there is no witness`)
   if (setting("quorum.device.model") !== undefined)
     cib.ledger.questions.add("the quorum device is not used any more; give `init` a witness in its place.")
   const ledger = lines.map((each) => {

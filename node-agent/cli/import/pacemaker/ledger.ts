@@ -65,8 +65,18 @@ function understands(tag: string, attribute: string): boolean {
 }
 
 const containers = [
-  ...["configuration", "crm_config", "nodes", "resources", "constraints", "rsc_defaults", "op_defaults"],
-  ...["fencing-topology", "tags", "cluster_property_set", "instance_attributes", "meta_attributes"],
+  "configuration",
+  "crm_config",
+  "nodes",
+  "resources",
+  "constraints",
+  "rsc_defaults",
+  "op_defaults",
+  "fencing-topology",
+  "tags",
+  "cluster_property_set",
+  "instance_attributes",
+  "meta_attributes",
   "operations",
 ]
 

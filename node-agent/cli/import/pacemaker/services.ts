@@ -231,8 +231,8 @@ function fencingKeys(
   const isOnDrbd = replicas && agentOf(first) === replicatedDisk
   const reason =
     "its storage may not be on the DRBD device, and a service with DRBD can fence no other storage"
-  for (const other of isOnDrbd ? others.filter(mayUseOtherStorage) : [])
-    cib.ledger.refuse(other.element, reason, members)
+  if (isOnDrbd)
+    for (const other of others.filter(mayUseOtherStorage)) cib.ledger.refuse(other.element, reason, members)
   const gated = Object.entries(kinds).flatMap(([name, { endsWith }]) => (endsWith === "gate" ? name : []))
   if (isOnDrbd || resources.every(({ kind }) => gated.includes(String(kind))))
     return { replicas, proof: "gate" }

@@ -51,10 +51,11 @@ export async function startFrom(
       resource = unchecked.resource
       const isLast = index === members.length - 1
       if (!(await unchecked.verifyStart(right.epoch, signal, !isLast))) deferred.push(unchecked)
-      for (const each of isLast ? deferred : []) {
-        resource = each.resource
-        await each.verifyStart(right.epoch, signal)
-      }
+      if (isLast)
+        for (const each of deferred) {
+          resource = each.resource
+          await each.verifyStart(right.epoch, signal)
+        }
     } catch (cause) {
       return { resource, cause, begun: members.slice(0, index + 1) }
     }

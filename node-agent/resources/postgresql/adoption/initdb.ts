@@ -7,7 +7,10 @@ export function initdbOptions(config: Pick<PostgresqlResource, "data" | "initdbO
   const has = (...names: readonly string[]): boolean => own.some((each) => names.includes(nameOf(each)))
   const isOtherEncoding = own.some((each) => /^--encoding=(?!utf-?8$)/i.test(each))
   return [
-    ...[`--pgdata=${data}`, "--data-checksums", "--auth-local=peer", "--auth-host=scram-sha-256"],
+    `--pgdata=${data}`,
+    "--data-checksums",
+    "--auth-local=peer",
+    "--auth-host=scram-sha-256",
     ...(has("encoding") ? [] : ["--encoding=UTF8"]),
     // Without this option the locale is C, which suits every encoding.
     ...(has("locale", "no-locale") || isOtherEncoding ? [] : ["--locale=C.UTF-8"]),

@@ -34,8 +34,14 @@ export const slackLimits = {
 } as const
 
 const endpointWords = [
-  ...["invalid_token", "action_prohibited", "posting_to_general_channel_denied", "team_disabled"],
-  ...["channel_not_found", "no_service", "no_active_hooks", "no_team"],
+  "invalid_token",
+  "action_prohibited",
+  "posting_to_general_channel_denied",
+  "team_disabled",
+  "channel_not_found",
+  "no_service",
+  "no_active_hooks",
+  "no_team",
 ]
 const messageWords = [
   "invalid_payload",
