@@ -10,7 +10,7 @@
  * time between the passes. Skipping such small extensions halves the cost.
  *
  * If the directory is in memory, as /run is, a write is a few non-blocking system calls and is done
- * immediately, and a renewal reuses an earlier file (`leases/recycled-file.ts`). Other file systems may wait
+ * immediately, and a renewal reuses an earlier file (`recycled-file.ts`). Other file systems may wait
  * for their journal, so the write happens outside the loop: one at a time per service, followed by the newest
  * of those requested in the meantime.
  *
