@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { elapsed } from "../../../protocol/units.ts"
-import { checksOf } from "../../core/step/check.ts"
+import { checksOf } from "../../core/service/checks/runs.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import { print } from "../../host/output.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"

@@ -179,12 +179,10 @@ function servicesTable(answer: StatusAnswer): readonly string[] {
 export function replicasTable({ services }: NodeStatus): readonly string[] {
   const rows = services.flatMap(({ name, replicas = [], rollback_undetected: undetected }) =>
     replicas.map(({ behind, timeline, diverged, notes = [], ...replica }) => [
-      ...[
-        name,
-        replica.node,
-        paintState(replica.role),
-        paint(replica.in_sync && !replica.flaw ? "good" : "warning", dataWords(replica)),
-      ],
+      name,
+      replica.node,
+      paintState(replica.role),
+      paint(replica.in_sync && !replica.flaw ? "good" : "warning", dataWords(replica)),
       behind === undefined ? "-" : behind === 0 ? "0" : `${behind / 2 ** 20} MiB`,
       timeline === undefined ? "-" : String(timeline),
       [

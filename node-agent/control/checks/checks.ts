@@ -12,7 +12,7 @@ import type { CheckConfig, ClusterConfig } from "../../../protocol/configuration
 import { endings } from "../../../protocol/public-phrases.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { elapsed, millis } from "../../../protocol/units.ts"
-import { checksOn, noRuns, withRun } from "../../core/step/check.ts"
+import { checksOn, noRuns, withRun } from "../../core/service/checks/runs.ts"
 import { removeQuietly } from "../../host/files/replace.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import { bootId } from "../../host/kernel/machine-identity.ts"

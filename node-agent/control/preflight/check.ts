@@ -4,7 +4,7 @@ import type { CloneConfig, ClusterConfig, NodeConfig } from "../../../protocol/c
 import { withPointers } from "../../../protocol/configuration/kind.ts"
 import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../protocol/result.ts"
-import { checksOn } from "../../core/step/check.ts"
+import { checksOn } from "../../core/service/checks/runs.ts"
 import { isUnstoppable, watchdogProblem } from "../../host/kernel/watchdog-device.ts"
 import { keepalivedUse } from "../../resources/command/keepalived-scripts.ts"
 import { wrappedProblems } from "../../resources/command/wrapped.ts"

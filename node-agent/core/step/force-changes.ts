@@ -1,4 +1,7 @@
-/** Changes to what a node knows of a forced quorum. */
+/**
+ * Changes to what a node knows of a forced quorum. They are in this layer because only the layer that
+ * declares a field of the state may write it.
+ */
 
 import { type Instant, instant, type Millis } from "../../../protocol/units.ts"
 import type { Force, HeldForce } from "./force-state.ts"

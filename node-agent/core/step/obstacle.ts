@@ -1,4 +1,7 @@
-/** Reasons why a node currently cannot run a service, where the service is not at fault (SPEC S23). */
+/**
+ * Reasons why a node currently cannot run a service, where the service is not at fault (SPEC S23). They are
+ * in this layer because the host reports them in events.
+ */
 
 export const inabilities = [
   /** The control process is not connected, so the node cannot start anything. */

@@ -1,7 +1,7 @@
 /**
  * Standing orders (SPEC OR): what operators want until further notice. Every node keeps all orders of the
  * cluster in its record. The highest number wins for each subject, so orders may arrive late, twice or in any
- * sequence.
+ * sequence. They are in this layer because the record stores them.
  */
 import type { SiteId, WallTime } from "../../../protocol/units.ts"
 import type { StepState } from "./state.ts"

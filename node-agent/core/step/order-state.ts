@@ -1,4 +1,7 @@
-/** What a node knows about the standing orders of its peers and the witness (SPEC OR3, OR4). */
+/**
+ * What a node knows about the standing orders of its peers and the witness (SPEC OR3, OR4). It is in this
+ * layer because links, quorum, tickets and services all read it.
+ */
 
 import type { Instant, NodeId } from "../../../protocol/units.ts"
 import { type Order, ordersDigest } from "./order-list.ts"

@@ -1,4 +1,7 @@
-/** What a node reports about the pointers of a service (SPEC PT7, PT8). Nothing is decided from it. */
+/**
+ * What a node reports about the pointers of a service (SPEC PT7, PT8). Nothing is decided from it. The types
+ * are in this layer because events carry them.
+ */
 import type { NodeId } from "../../../protocol/units.ts"
 
 /** `wrong`: the owner fails to set the pointer. `unable`: the node could not set it after a takeover. */

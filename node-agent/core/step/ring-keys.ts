@@ -1,6 +1,6 @@
 /**
  * A node's ring keys during a key rotation (SPEC KR), and the requests that the node makes to its host. The
- * core knows keys only by name.
+ * core knows keys only by name. The types are in this layer because events and effects carry them.
  */
 import type { NodeId } from "../../../protocol/units.ts"
 

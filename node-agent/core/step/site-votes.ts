@@ -1,7 +1,8 @@
 /**
  * The votes of a site, as set by a configuration file (SPEC V13). Files may be edited one node at a time, and
  * nodes with different files could each find their own majority. So a node also keeps the votes of its
- * previous files, until no node can be using them any more.
+ * previous files, until no node can be using them any more. They are in this layer because the record stores
+ * them.
  */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteLayout, type VoteLayout } from "../../../protocol/configuration/votes.ts"

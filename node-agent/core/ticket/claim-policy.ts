@@ -9,10 +9,10 @@ import {
   type SiteId,
 } from "../../../protocol/units.ts"
 import { ticketLease } from "../../../protocol/witness/lease.ts"
+import type { Takeover } from "../link/standby-report.ts"
 import { coldUntil, isForced, mayBeForcedElsewhere, yieldsTicket } from "../quorum/force-rules.ts"
 import { waitedOut } from "../quorum/watch.ts"
 import { hasUnreadOrders } from "../step/order-state.ts"
-import type { Takeover } from "../step/standby.ts"
 import { cannotRunServices } from "./edited-services.ts"
 import { moveOf } from "./in-sync-sites.ts"
 import { isStopping } from "./moving.ts"

@@ -1,7 +1,7 @@
 /** The health checks of the world's machines (SPEC CK). Mirrors control/checks/. */
 import { isSameData } from "../../../protocol/canonical.ts"
 import type { CheckConfig } from "../../../protocol/configuration/cluster.ts"
-import { checksOn, noRuns, type Tally, withRun } from "../../core/step/check.ts"
+import { checksOn, noRuns, type Tally, withRun } from "../../core/service/checks/runs.ts"
 import type { Environment } from "../environment.ts"
 import type { Host } from "../machine.ts"
 

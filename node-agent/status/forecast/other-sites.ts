@@ -4,11 +4,11 @@ import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { type ViewStanding, viewStanding, winsTicket } from "../../../protocol/configuration/votes.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import type { NodeId, SiteId } from "../../../protocol/units.ts"
+import type { NotReadyCause } from "../../core/link/standby-report.ts"
 import { siteTakeoverOf } from "../../core/service/grade.ts"
 import { isByDesign } from "../../core/service/plan/standby-site.ts"
 import { siteLossOf } from "../../core/service/replicas/site-loss.ts"
 import type { ServiceState } from "../../core/service/state.ts"
-import type { NotReadyCause } from "../../core/step/standby.ts"
 import { isHeard, siteOf } from "../../core/ticket/in-sync-sites.ts"
 import {
   firstClaimant,

@@ -22,7 +22,7 @@ import type { OrderedState, ServiceRecord } from "../../core/replicated/state.ts
 import { type Hypothesis, hypothesisOf, withChange, withStart } from "../../core/service/plan/hypothesis.ts"
 import { initialNode } from "../../core/start.ts"
 import type { NodeState } from "../../core/state.ts"
-import type { CheckResult } from "../../core/step/check.ts"
+import type { CheckResult } from "../../core/step/events.ts"
 import { ringKeyId } from "../../core/step/ring-keys.ts"
 import { nameOf } from "../../core/step/step.ts"
 import { kinds } from "../../resources/kinds.ts"

@@ -50,7 +50,6 @@ const bannedCalls: readonly {
       "node-agent/cli/import/",
       // These only look up what a service refers to, and choose no node.
       ...[
-        "node-agent/core/step/check.ts",
         "node-agent/cli/config/apply.ts",
         "node-agent/cli/config/preview/preflight.ts",
         "node-agent/cli/operator/services.ts",

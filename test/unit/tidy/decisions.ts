@@ -29,7 +29,7 @@ const decisions: readonly Decision[] = [
       // These write the keys, or list the services that refer to another one.
       ...inAgent("cli/import/", "cli/operator/services.ts", "cli/config/apply.ts"),
       // These find the checks to run, and the services that a failed one concerns.
-      ...inAgent("core/step/check.ts", "cli/config/preview/preflight.ts", "control/preflight/check.ts"),
+      ...inAgent("cli/config/preview/preflight.ts", "control/preflight/check.ts"),
       // A companion may provide a resource's files, and a failed check is the FAULT of a notify script.
       ...inAgent("control/services/service.ts", "control/services/sequence/notifier.ts"),
     ],

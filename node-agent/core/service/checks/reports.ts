@@ -10,12 +10,12 @@ import { beginAct, endAct, updateView } from "../../quorum/view.ts"
 import { isInStandby } from "../../replicated/apply.ts"
 import type { Message } from "../../replicated/messages.ts"
 import { order, ringVersion } from "../../ring/token.ts"
-import { type CheckResult, checksOn } from "../../step/check.ts"
-import type { NodeEvent } from "../../step/events.ts"
+import type { CheckResult, NodeEvent } from "../../step/events.ts"
 import { withinAscii } from "../../step/json.ts"
 import { report } from "../../step/notices.ts"
 import { withEntry, withoutEntry } from "../../step/step.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
+import { checksOn } from "./runs.ts"
 
 export interface OwnCheck {
   readonly result: CheckResult

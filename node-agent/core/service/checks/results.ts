@@ -7,8 +7,8 @@
 import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { type Millis, millis, type NodeId } from "../../../../protocol/units.ts"
 import type { View } from "../../quorum/state.ts"
-import { checksOf } from "../../step/check.ts"
 import type { CheckExclusion } from "../coordinator/reasons.ts"
+import { checksOf } from "./runs.ts"
 
 /** Undefined while the check is pending. */
 export function passesOn({ checks }: View, member: NodeId, check: string): boolean | undefined {

@@ -3,11 +3,11 @@
  * on a difference between nodes only after every node has had the time to notice the same event. Pure.
  */
 import type { NodeId } from "../../../../protocol/units.ts"
-import { checksOf } from "../../step/check.ts"
 import { type Candidacy, isAble, isHeldByManualMode, targetOf } from "../coordinator/candidates.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { advantageOver, flawOn, hasChecks, passesOn, settleTime, unpassedOn } from "./results.ts"
+import { checksOf } from "./runs.ts"
 
 /** The conditions that the coordinator has to time for a service. */
 export function settlingChecks(node: ServiceState, candidacy: Candidacy): readonly TimedCondition[] {

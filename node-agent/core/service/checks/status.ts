@@ -2,13 +2,13 @@
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { NodeId, ServiceName } from "../../../../protocol/units.ts"
-import { checksOf } from "../../step/check.ts"
 import type { Obstacle } from "../../step/obstacle.ts"
 import { nameOf } from "../../step/step.ts"
 import { excludedText } from "../coordinator/reasons.ts"
 import type { ServiceState } from "../state.ts"
 import { shouldPass } from "./reports.ts"
 import { flawOn, unpassedOn } from "./results.ts"
+import { checksOf } from "./runs.ts"
 
 export interface CheckStatus {
   readonly name: string

@@ -2,8 +2,8 @@
 
 import { winsTicket } from "../../../../protocol/configuration/votes.ts"
 import type { Instant, NodeId, ServiceName, SiteId } from "../../../../protocol/units.ts"
+import type { Stray } from "../../link/standby-report.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
-import type { Stray } from "../../step/standby.ts"
 import { isHeard, isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
 import { fenceNodes, vouchedNow } from "../coordinator/fencing.ts"

@@ -3,8 +3,8 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { SiteId, Ticket } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
+import type { StandbyReport, Takeover, WitnessPath } from "../../link/standby-report.ts"
 import { markOf } from "../../ring/marks.ts"
-import type { StandbyReport, Takeover, WitnessPath } from "../../step/standby.ts"
 import { isHeard, siteOf } from "../in-sync-sites.ts"
 import type { TicketsState } from "../state.ts"
 

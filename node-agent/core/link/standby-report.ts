@@ -1,6 +1,6 @@
 /** What a site reports about the services whose ticket it does not hold (SPEC M8, S31). */
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
-import type { Unreadiness } from "./replica.ts"
+import type { Unreadiness } from "../step/replica.ts"
 
 export interface StandbyReport {
   /** A service that is missing is unknown. */

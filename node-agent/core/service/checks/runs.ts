@@ -1,12 +1,6 @@
-/** The result of a health check on one node, and how single runs add up to it (SPEC CK2). */
-import type { CheckConfig, ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import type { NodeId } from "../../../protocol/units.ts"
-
-export interface CheckResult {
-  readonly passes: boolean
-  /** Why the last run failed, with the last line that it printed. Empty if the check passes. */
-  readonly output: string
-}
+/** Which health checks a node runs, and how single runs add up to a result (SPEC CK2). */
+import type { CheckConfig, ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { NodeId } from "../../../../protocol/units.ts"
 
 export interface Tally {
   /** Undefined while the check is pending. */
