@@ -1,6 +1,16 @@
 /**
- * Actions that may have to be recorded in the memo before they take effect (SPEC VL5): answering a vote
- * request, counting the site's own vote, and announcing a release.
+ * Holds back what a site announces until its next membership is sure to know of it (SPEC VL5): a vote for a
+ * ticket, the release of a ticket, and the acknowledgement of an operator's command.
+ *
+ * Each of these has already been delivered to all members. With a majority of the site that is enough,
+ * because the next majority includes one of them. But half of a site can have quorum through the witness, and
+ * later the other half, with no node in common. The second half could then vote for another site while the
+ * first half's vote is still counted. So such a membership (`view`) first writes its state to the "memo", a
+ * record at the witness that the next one receives together with its quorum. An announcement (`MemoAct`)
+ * waits here until that write is confirmed. If it is lost meanwhile, nobody has relied on it: the claimant
+ * asks again, or the voters wait for their votes to expire.
+ *
+ * Names that are sent: `pledge` is a site's vote, `mandate` a ticket, and `word` a set report.
  */
 
 import { epoch } from "../../../protocol/units.ts"
@@ -21,14 +31,14 @@ import { isAtVoters, replicatedOn, storedSet } from "./set-voters.ts"
 import type { TicketsStep } from "./state.ts"
 import { countVote } from "./votes.ts"
 
-/** Performs the act once the memo has the state that it depends on, or immediately if no memo is needed. */
+/** Makes the announcement once the memo has the state that it depends on, or at once if no memo is needed. */
 export function afterMemo(step: TicketsStep, act: MemoAct): void {
   const { node } = step
   if (!memoNeeded(node)) return performAct(step, act)
   updateView(node, (view) => ({ memo: { ...view.memo, acts: [...view.memo.acts, act] } }))
 }
 
-/** Coordinator: performs the waiting acts once everything they depend on is written. */
+/** Coordinator: makes the waiting announcements if the memo has the current state. */
 export function performWaitingActs(step: TicketsStep, plans: readonly Plan[]): void {
   const { node } = step
   const acts = node.view?.memo.acts ?? []
@@ -40,6 +50,7 @@ export function performWaitingActs(step: TicketsStep, plans: readonly Plan[]): v
 function performAct(step: TicketsStep, act: MemoAct): void {
   const { node } = step
   switch (act.kind) {
+    // The site's vote for itself counts no earlier than a vote for another site would.
     case "own-vote":
       return countVote(step, act.ticket, act.request, act.epoch)
     case "pledge-answer": {
@@ -51,10 +62,12 @@ function performAct(step: TicketsStep, act: MemoAct): void {
         id: act.request,
         ticket: act.ticket,
         ...answer,
+        // The previous holder released the ticket with all services stopped, so the claimant need not fence.
         ...(act.epoch > 1 && released === act.epoch - 1 && { followsRelease: true }),
         orders: node.orders.digest || undefined,
       })
     }
+    // Tells the node that took an operator's command that it may acknowledge it.
     case "recorded":
       return order(step, { kind: "recorded", node: act.node, number: act.number })
     case "release":
@@ -62,15 +75,25 @@ function performAct(step: TicketsStep, act: MemoAct): void {
   }
 }
 
-/** With its vote, a site names the in-sync sets that it has stored (SPEC RS23). */
+/**
+ * With its vote, a site names the newest in-sync set that it has stored for each service with replicas. So
+ * the claimant learns which nodes have all acknowledged writes (`set-reports.ts`, SPEC RS23).
+ */
 function sendSetReports(step: TicketsStep, vote: MemoAct & { readonly kind: "pledge-answer" }): void {
   const { node } = step
-  const { to, request: id, epoch: at } = vote
+  const { to, request: id, epoch: voteEpoch } = vote
+  // A member or the claimant runs an agent from before set reports.
   if (Math.min(ringVersion(node), versionWith(node.sessions, to) ?? 0) < storesSetsAtVoters) return
   for (const { name: service } of replicatedOn(node, vote.ticket)) {
     const set = storedSet(node, service)
-    const word = { id, service, epoch: at, number: set?.number ?? noSet, counts: isAtVoters(node, set) }
-    sendSiteMessage(step, to, { kind: "word", ...word, mark: markToSend(node, service) })
+    const setReport = {
+      id,
+      service,
+      epoch: voteEpoch,
+      number: set?.number ?? noSet,
+      counts: isAtVoters(node, set),
+    }
+    sendSiteMessage(step, to, { kind: "word", ...setReport, mark: markToSend(node, service) })
   }
 }
 
@@ -79,9 +102,9 @@ function announceRelease(step: TicketsStep, release: MemoAct & { readonly kind: 
   const { node } = step
   // This tells the next site that this one has no newer data (SPEC RS29).
   sendHeartbeatNow(step)
-  const { ticket, epoch: at, stopped, next = null } = release
+  const { ticket, epoch: endedEpoch, stopped, next = null } = release
   const { site } = node.self
-  sendToOtherSites(step, { kind: "mandate-released", site, ticket, epoch: at, stopped, next })
+  sendToOtherSites(step, { kind: "mandate-released", site, ticket, epoch: endedEpoch, stopped, next })
   const by = { kind: "site", site } as const
-  giveBack(node, { kind: "release", name: ticketLease(ticket), epoch: at, by, stopped })
+  giveBack(node, { kind: "release", name: ticketLease(ticket), epoch: endedEpoch, by, stopped })
 }

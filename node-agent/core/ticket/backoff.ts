@@ -1,7 +1,17 @@
 /**
- * Slows down posts that keep failing (SPEC W17.5, W17.6). The pause follows from what the node needs now, so
- * a long one ends as soon as the witness's vote is needed.
+ * Slows down requests to the witness ("posts") that keep failing (SPEC W17.5, W17.6).
+ *
+ * The witness has a daily quota, and a cluster that retried at full rate for hours would use it up. But a
+ * site that needs the witness's vote, for its quorum or for a ticket, must get it soon after the witness is
+ * back. So the pause follows from what the node needs now, and a long one ends as soon as that changes:
+ * - The vote is needed, and services depend on it or the fault or the membership (`view`) is new: no backoff.
+ * - The vote is needed, but nothing would stop without it: about `neededPauseMax`.
+ * - The vote is not needed: the pause grows with each failure, up to `pauseMax`.
+ *
+ * This is only policy. Votes expire by the clock whether or not a post is sent, so a pause that is too long
+ * can delay a takeover or let a vote lapse, but never extends a right.
  */
+
 import { after, elapsed, type Instant, instant, millis } from "../../../protocol/units.ts"
 import { forcedPostInterval, isForced } from "../quorum/force-rules.ts"
 import { failuresMax, urgentPause } from "../quorum/posts.ts"
@@ -24,7 +34,7 @@ const eagerFailures = eagerFor / urgentPause
 /** Pauses are shortened by up to this share, so that the clusters of an account do not post in step. */
 const jitter = 1 / 6
 
-/** The earliest time of the next urgent post. */
+/** The earliest time of the next urgent post, which is one that does not wait for the regular interval. */
 export function nextUrgent(node: TicketsState, now: Instant): Instant {
   const { failedAt } = node.witness
   if (failedAt === undefined) return instant(Number.NEGATIVE_INFINITY)
@@ -41,7 +51,10 @@ export function backoffUntil(node: TicketsState, now: Instant): Instant | undefi
   return afterAbout(failedAt, pause)
 }
 
-/** A forced membership does not wait for a lost post, so that it reaches the witness in time (SPEC FQ6). */
+/**
+ * When a membership whose quorum an operator has forced repeats a failed post. It does not wait for a lost
+ * one, because nodes that start meanwhile give the witness only a moment to learn of the force (SPEC FQ6).
+ */
 export function nextForcedPost(node: TicketsState): Instant | undefined {
   const { failures, reason = "", sent, counter } = node.witness
   if (!isForced(node) || failures === 0 || isLasting(reason)) return undefined
@@ -49,6 +62,7 @@ export function nextForcedPost(node: TicketsState): Instant | undefined {
   return last === undefined ? undefined : after(last, forcedPostInterval)
 }
 
+/** In ms. The pause while the vote is not needed. A fault that may be brief gets none at first. */
 function idlePause(fault: string, failures: number): number {
   if (fault === "cloudflare-quota" && failures >= failuresMax) return pauseMax
   return Math.min((isLasting(fault) ? failures : failures - eagerFailures) * pauseStep, pauseMax)
@@ -60,7 +74,10 @@ function isLasting(fault: string): boolean {
   return fault !== "refused:unavailable" && prefixes.some((prefix) => fault.startsWith(prefix))
 }
 
-/** Measured from the last transmission, because a post that timed out has had its pause. */
+/**
+ * The end of the pause while the vote is needed; undefined if there is none. Measured from the last
+ * transmission, because a post that timed out has had its pause.
+ */
 function neededBackoffUntil(node: TicketsState, failedAt: Instant, now: Instant): Instant | undefined {
   const { witness, view } = node
   const isViewNew = view !== undefined && elapsed(view.installedAt, now) < eagerFor
@@ -75,6 +92,7 @@ function afterAbout(from: Instant, pause: number): Instant {
 
 /** Whether services would stop unless the witness answers soon. */
 function isRightAtStake(node: TicketsState, now: Instant): boolean {
+  // Without quorum nothing runs, and a forced quorum does not depend on the witness.
   if (!hasQuorum(node, now) || isForced(node)) return false
   if (node.view?.standing.kind === "needs-witness") return true
   return [...node.tickets.values()].some(
@@ -82,6 +100,10 @@ function isRightAtStake(node: TicketsState, now: Instant): boolean {
   )
 }
 
+/**
+ * Whether the site needs the witness: for quorum, for a change of the configuration, to keep a ticket, or to
+ * claim one whose holder is not heard.
+ */
 function isVoteNeeded(node: TicketsState, now: Instant): boolean {
   const { view, tickets, config } = node
   if (view === undefined || view.standing.kind === "needs-witness" || view.proposed !== undefined) return true

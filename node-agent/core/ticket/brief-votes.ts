@@ -1,8 +1,19 @@
 /**
- * Brief votes (SPEC W31). Faults come in bursts, so a site that has just begun to need the witness asks for a
- * TTL that a successor can wait out quickly. A lasting need gets the full TTL, which outlasts an outage of
- * the witness and takes fewer posts.
+ * Chooses the TTL that a site asks for when it needs the witness's vote (SPEC W31).
+ *
+ * If the holder of that vote is lost, its successor has to wait for the TTL to pass. If the witness is lost,
+ * the holder can continue only for the TTL. Faults come in bursts, so a site that has just begun to need the
+ * witness asks for a brief TTL, in case it fails next. A lasting need gets the full TTL (stored as
+ * `voiceTtl`), which outlasts an outage of the witness and takes fewer requests ("posts").
+ *
+ * The choice affects only availability. The holder times the vote by the TTL in the witness's answer and a
+ * rival by the TTL in the witness's entry, and a brief renewal never shortens an entry that is longer. The
+ * one bound that safety needs is in `nextTtl`.
+ *
+ * `mandate` is the name under which a ticket's claim is sent. The other claims are for a site's quorum. A
+ * vote with a TTL of `restTtl` is "idle", so that nobody relies on it, and any other vote is "awake".
  */
+
 import { briefTtl } from "../../../protocol/configuration/checks/timings.ts"
 import { elapsed, type Instant, type Millis, millis, type Ticket } from "../../../protocol/units.ts"
 import { type LeaseClaim, restTtl, ticketLease } from "../../../protocol/witness/lease.ts"
@@ -11,7 +22,7 @@ import { coordinatorUplink, noteNeed } from "../quorum/witness-state.ts"
 import type { TicketsState, TicketsStep } from "./state.ts"
 import { witnessVoter } from "./votes.ts"
 
-/** The claims of a post that is being sent. Also records the need that they show. */
+/** Adds the brief TTL to the claims of a post that is being sent. Also records the need that they show. */
 export function withBriefTtl(
   { node, now }: TicketsStep,
   claims: readonly LeaseClaim[],
@@ -24,6 +35,7 @@ export function withBriefTtl(
 }
 
 function mayBeBrief({ config }: TicketsState, claim: LeaseClaim): boolean {
+  // The claim asks for no vote to rely on.
   if (claim.kind === "release" || claim.ttl <= restTtl) return false
   const setting = config.witness?.briefVotes
   return claim.kind === "mandate" ? setting !== "never" : setting === "always"
@@ -32,9 +44,12 @@ function mayBeBrief({ config }: TicketsState, claim: LeaseClaim): boolean {
 function nextTtl(node: TicketsState, now: Instant): Millis {
   const { timings } = node.config
   const { interval, roundTrips = [0], shedding } = node.witness
+  // The need has lasted, or the witness is short of quota (`shedding`) and needs fewer posts.
   if (isNeedLasting(node, now) || shedding !== undefined) return timings.voiceTtl
+  // A site's new membership can take over the quorum vote of its old one, and so shorten the entry. Only
+  // their ring lease then stops the old members, so the TTL must cover the longest one in use (SPEC W31.4).
   const lease = millis(Math.max(timings.lease, node.configuration.longest.lease))
-  // A renewal needs the tag from the previous reply (SPEC W4), so a slow witness needs a longer TTL.
+  // A renewal has to quote the previous reply (SPEC W4), so a slow witness needs a longer TTL.
   return briefTtl({ ...timings, lease }, Math.max(interval, 2 * Math.min(...roundTrips)))
 }
 
@@ -64,7 +79,8 @@ export function awakeTtl(node: TicketsState, ticket: Ticket, now: Instant): Mill
     const isCurrent = watch.lease.ttl > restTtl && waitedOut(node, watch.lease.name, now) === undefined
     return isCurrent ? millis(Math.max(watch.lease.ttl, next)) : timings.voiceTtl
   }
-  // The token carries no TTL, but it brings each tag together with the vote.
+  // A member that does not post sees no TTL. But the token brings each renewal together with the vote's
+  // deadline, which shows whether the vote was brief.
   const { votes, droppedAt } = node.tickets.get(ticket) ?? {}
   const until = votes?.get(witnessVoter)?.until
   const isIntact = until !== undefined && until > now && (droppedAt === undefined || droppedAt < watch.since)

@@ -1,3 +1,21 @@
+/**
+ * When a site asks for a ticket, which is the right to run the ticket's services, as in Booth (SPEC M10).
+ *
+ * A ticket needs a majority of its voters: its sites and the witness (Booth's arbitrator). A vote binds its
+ * voter for some seconds and uses up an epoch, which is like a Raft term. So a claim that fails is costly:
+ * rivals can split the votes, and a site that has voted for itself no longer renews its vote for the holder.
+ * Sites therefore claim one after another in the ticket's order of preference, and only if the holder seems
+ * gone, a majority seems reachable, and they could run the services.
+ *
+ * This is policy. The voters bind themselves to one site at a time whoever asks (`vote-requests.ts`), so a
+ * claim at the wrong moment can delay a takeover or cost the holder a vote, but makes no second holder. A few
+ * checks do more, and say so: they cover a site that has lost its stored votes, an operator's orders that it
+ * cannot read, and a quorum that an operator has forced, which needs no majority.
+ *
+ * `pledge` is the stored name of this site's own vote, and a `view` is a membership. A site is "silent" when
+ * nothing has arrived from it for `wan_silent_ms`.
+ */
+
 import { winsTicket } from "../../../protocol/configuration/votes.ts"
 import {
   after,
@@ -22,7 +40,7 @@ import type { TicketState, TicketsState, TicketsStep } from "./state.ts"
 import { mayVote } from "./vote-requests.ts"
 import { holdsTicket, isColdTicket } from "./votes.ts"
 
-/** Position among the ticket's sites: the first one is preferred. */
+/** This site's position among the ticket's sites. The first one is preferred. */
 export function rankOf(node: TicketsState, state: TicketState): number {
   return Math.max(0, sitesOf(node, state).indexOf(node.self.site))
 }
@@ -36,28 +54,38 @@ function sitesOf(node: TicketsState, { ticket }: TicketState): readonly SiteId[]
 }
 
 /**
- * True if the site renews the ticket, or if a claim may succeed: its own vote is free, it is this site's
- * turn, and a majority is reachable.
+ * Whether the site asks for votes now. First come the reasons for which even a holder stops renewing. Any
+ * other holder renews. A site without the ticket claims if it is free to, it is its turn, and a majority
+ * seems reachable.
  */
 export function wantsToClaim(step: TicketsStep, state: TicketState): boolean {
   const { node, now } = step
+  // The configuration does not let this site hold the ticket.
   if (!isForOwnSite(node, state)) return false
+  // An operator has forced quorum at another site, which takes the ticket without a majority (SPEC FQ5).
   if (yieldsTicket(node, state.ticket)) return false
+  // An operator is moving the ticket away. It is renewed only so that its services can stop in order.
   if (moveOf(node, state.ticket) !== undefined)
     return holdsTicket(node, state, now) && isStopping(node, state.ticket, now)
+  // No node here is able to run the services, and the site has left them to another one (SPEC RS21.3).
   if (state.handover === "left") return false
+  // Each service lacks its data here, or waits for an edited file to reach the other sites.
   if (cannotRunServices(node, state.ticket)) return false
+  // A renewal.
   if (holdsTicket(node, state, now)) return true
-  // This is the usual case at a site without the ticket, so it precedes the more expensive checks.
+  // The site has voted for another one. This is the usual case, so it precedes the more expensive checks.
   if (isBoundToOther(node, state, now)) return false
   // The site's own vote for its last claim was ordered but not yet delivered. A disk may be full or hung.
   if (state.ordering !== undefined && state.nextClaim <= now) return false
   // A site in maintenance starts nothing, so it leaves the ticket to others (SPEC S17).
   if (node.ordered.maintenance === true) return false
-  // A site that lost its stored votes has lost its epochs too. By the end of its voting pause, it has
-  // received the epochs of the other sites.
+  // A site that lost its stored votes has lost its epochs too, and could claim an old one. By the end of its
+  // voting pause, it has received the epochs of the other sites (SPEC M6.1).
   if (!mayVote(node, now)) return false
+  // The site has just released the ticket or abandoned a claim, and lets the others go first.
   if (state.holdOff !== undefined && state.holdOff > now) return false
+  // The agent has just started and has not met all sites. One of them may run under a forced quorum, and gets
+  // a moment to say so (SPEC FQ6).
   if (now < coldUntil(node) && isColdTicket(node, state)) return false
   // A claim in progress no longer waits for a preferred site. Others may already have voted for it.
   const isClaiming = state.claimingSince !== undefined
@@ -71,10 +99,12 @@ export function wantsToClaim(step: TicketsStep, state: TicketState): boolean {
 export function isInReach(step: TicketsStep, state: TicketState): boolean {
   const { node, now } = step
   if (isBoundToOther(node, state, now)) return false
+  // Under a forced quorum, the site's own vote is enough.
   if (isForced(node)) return true
   return winsTicket(node.config, state.ticket, sitesInReach(step, state), witnessInReach(step, state))
 }
 
+/** A vote that is still on its way round the ring (`ordering`) counts as given. */
 function isBoundToOther(node: TicketsState, state: TicketState, now: Instant): boolean {
   const to = boundTo(state, now) ?? state.ordering
   return to !== undefined && to.site !== node.self.site
@@ -92,22 +122,23 @@ export function isLeftForData(step: TicketsStep, state: TicketState): boolean {
 const heartbeatsMissing = 3
 
 /**
- * Sites claim in the ticket's order of preference, at fixed intervals from when a holder was last seen. A
- * silent site is skipped, and gets its turn again when it becomes reachable. A site that could run none of
- * the services comes last if another one could (SPEC S31).
+ * When it is this site's turn. Sites claim in the ticket's order of preference, at fixed intervals from when
+ * a holder was last seen. A silent site is skipped, and gets its turn again when it becomes reachable.
  */
 export function claimFrom(node: TicketsState, state: TicketState, isLast: boolean): Instant {
-  const better = sitesOf(node, state)
+  const preferredHeardSince = sitesOf(node, state)
     .slice(0, rankOf(node, state))
     .flatMap((site) => {
       const other = node.sites.get(site)
       return other?.silent === true ? [] : [other?.heardSince ?? instant(0)]
     })
-  const turn = isLast ? sitesOf(node, state).length : better.length
+  const turn = isLast ? sitesOf(node, state).length : preferredHeardSince.length
   const wait = millis(turn * node.config.timings.claimStagger)
-  return instant(Math.max(unseenFrom(node, state, wait), ...better.map((since) => after(since, wait))))
+  const afterPreferred = preferredHeardSince.map((since) => after(since, wait))
+  return instant(Math.max(unseenFrom(node, state, wait), ...afterPreferred))
 }
 
+/** A site that could run none of the services comes last if another one could (SPEC S31). */
 function isLastToClaim({ node, now, above }: TicketsStep, state: TicketState): boolean {
   const others = takeoversElsewhere(node, state)
   // This site's own plan is made only if it can matter.
@@ -124,14 +155,17 @@ export function takeoversElsewhere(node: TicketsState, { ticket }: TicketState):
   return [...node.sites.keys()].flatMap((site) => takeoversOfTicket(node, ticket, site))
 }
 
+/** The instant at which the ticket seems to have been vacant for `wait`. */
 function unseenFrom(node: TicketsState, state: TicketState, wait: Millis): Instant {
   const { wanHeartbeat } = node.config.timings
   const bound =
     state.pledge !== undefined && state.pledge.site !== node.self.site ? state.pledge.until : undefined
   // With three sites, two become free at the same time, and the preferred one claims first.
   if (sitesOf(node, state).length > 2 && bound !== undefined) return after(bound, wait)
+  // Another holder was seen, and counts as gone when its heartbeats stay away.
   if (state.otherSeen !== undefined)
     return after(state.otherSeen, millis(heartbeatsMissing * wanHeartbeat + wait))
+  // None was seen, so the wait begins when this membership may act.
   return after(node.view?.activateAt ?? instant(Number.POSITIVE_INFINITY), wait)
 }
 
@@ -140,30 +174,36 @@ function sitesInReach({ node, now }: TicketsStep, state: TicketState): readonly 
   return sitesOf(node, state).filter((site) => {
     if (site === node.self.site) return true
     const { heard, reported, bound } = node.sites.get(site) ?? {}
-    // It may hold the ticket. A site that has just started would claim above its epoch, without success.
+    // No heartbeat has said yet where its vote is. It may hold the ticket, and a site that has just started
+    // would claim above its epoch, without success.
     if (reported !== true) return false
     const to = bound?.get(state.ticket)
-    // A site that claims as well may give up. So this site waits as long as the claimant's vote for
-    // itself may bind.
+    // A site that has voted for itself but does not hold the ticket may give up, so it still counts.
     const isRival = to !== undefined && to.site === site && !to.held
+    // Its vote is bound to a third site, or to itself as the holder.
     if (to !== undefined && to.site !== node.self.site && !isRival && to.until > now) return false
     return heard !== undefined && elapsed(heard, now) < node.config.timings.wanSilent
   })
 }
 
 /**
- * True if the witness's lease is vacant, ours, or waited out. An unknown lease may be vacant, if the
- * witness answers at all.
+ * Whether the witness may give this site its vote. It keeps each ticket as a lease, which has to be vacant,
+ * this site's, or "waited out": seen without a renewal for its whole TTL.
  */
 export function witnessInReach(step: TicketsStep, state: TicketState): boolean {
   const { node, now } = step
   const name = ticketLease(state.ticket)
   const lease = node.witness.watches.get(name)?.lease
-  // The vote would come without the orders of the last holder (SPEC OR4).
+  // The witness has an operator's orders that this node cannot decrypt. With its vote the site could start a
+  // service that was ordered to stay stopped (SPEC OR4).
   if (hasUnreadOrders(node)) return false
+  // The witness does not answer.
   if (node.witness.failures > 2 || node.witness.lastReply === undefined) return false
+  // The witness reports a forced quorum, whose site may hold the ticket without any other vote (SPEC FQ12).
   if (node.witness.forcedBy !== undefined) return false
+  // After a start, the witness first has to answer for long enough to have learnt of such a force (SPEC FQ6).
   if (isColdTicket(node, state) && mayBeForcedElsewhere(node, now)) return false
+  // The lease is vacant, or unknown and so possibly vacant.
   if (lease?.holder === undefined) return true
   if (lease.holder.kind === "site" && lease.holder.site === node.self.site) return true
   return waitedOut(node, name, now) !== undefined

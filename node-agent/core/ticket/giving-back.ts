@@ -1,6 +1,22 @@
 /**
- * A holder gives the witness's vote back as soon as the votes of sites are a majority again (SPEC M14).
- * Otherwise the next site would have to wait for a vote that no node needs.
+ * The holder of a ticket gives the witness's vote back when the votes of sites are a majority again
+ * (SPEC M14). Otherwise a successor would have to wait until a vote expires that no node needs.
+ *
+ * The witness keeps its vote as a lease. Giving it back makes that lease "idle" (`rest` in stored and sent
+ * names), and any site can then get it at once. But every node of the holder counts the vote by its own
+ * clock. If one still did, two sites could each count a majority. Hence three steps:
+ * - With all nodes of the site in the ring, the coordinator sends `rest` in the ring's total order. It names
+ *   the lease's "tag": its epoch and a counter that rises with each renewal.
+ * - At receipt, each member cuts the vote down to one ring lease (`timings.lease`, the time for which a node
+ *   may act after a rotation of the token), and ignores older votes that arrive late.
+ * - At delivery, all members have received the message. The coordinator waits for one more ring lease, plus a
+ *   margin for clock drift. Then `claims.ts` may make the lease idle, provided that the tag is unchanged. A
+ *   new tag would mean a new vote, on which a member may rely.
+ *
+ * If any step fails, the vote simply expires.
+ *
+ * `words` is the stored name of set reports: what a voter said with its vote about the replicas that are in
+ * sync. A `view` is a membership, and a "post" is a request to the witness.
  */
 
 import { after, elapsed, millis, type NodeId, type Ticket } from "../../../protocol/units.ts"
@@ -18,18 +34,23 @@ import { needsMemo } from "./ticket-memo.ts"
 import { witnessVoter } from "./votes.ts"
 import { needsWitness, votesDelay } from "./waking.ts"
 
-/** Posting intervals between two orders. Each costs two posts, so a WAN that flaps must not set the pace. */
+/**
+ * Posting intervals between two `rest` messages. Each costs two posts, so a WAN that flaps must not set the
+ * pace.
+ */
 const restEvery = 5
 
 /** Coordinator: orders the members to drop the vote, and tells the witness when they have. */
 export function giveBackIfUnneeded(step: TicketsStep, state: TicketState): void {
   const { node, now } = step
   const { ticket, rest } = state
+  // The last step: no member uses the vote any more, so the next post can make it idle.
   if (rest?.usedUntil !== undefined && rest.usedUntil <= now) {
     updateTicket(node, ticket, () => ({ rest: { ...rest, usedUntil: undefined } }))
     postSoon(node)
   }
   const lease = node.witness.watches.get(ticketLease(ticket))?.lease
+  // There is nothing to give back unless the lease is awake, at this epoch, and this site's.
   if (lease === undefined || lease.ttl <= restTtl || lease.epoch !== state.epoch) return
   if (lease.holder?.kind !== "site" || lease.holder.site !== node.self.site) return
   // A member that still lacks the votes of the sites would lose the ticket, or wake the vote again.
@@ -37,29 +58,36 @@ export function giveBackIfUnneeded(step: TicketsStep, state: TicketState): void 
   const isNeeded = needsWitness(node, state, now)
   if (isNeeded && state.nextRest < settled)
     updateTicket(node, ticket, () => ({ nextRest: after(settled, node.config.timings.heartbeat) }))
+  // The vote is needed, or the token has not brought a new ticket's votes to all members yet.
   if (isNeeded || elapsed(state.gainedAt ?? now, now) < votesDelay(node)) return
+  // It is too soon after the last need or the last `rest`, or this tag was given back already.
   if (now < state.nextRest || (rest !== undefined && sameTag(rest, lease))) return
   // A post that is under way may raise the tag, and the order would be wasted.
   if (node.witness.outstanding !== undefined) return
   // A witness that does not answer could not be woken again.
   if (node.witness.failures > 0) return
-  if (needsMemo(node, state, now) || !isWhole(node)) return
+  // The vote is needed to store or read an in-sync set at the witness, or some node would not drop it.
+  if (needsMemo(node, state, now) || !reachesAllNodes(node)) return
+  // A `rest` is on its way round the ring already.
   if (!beginAct(node, `rest:${ticket}`)) return
   order(step, { kind: "rest", ticket, epoch: lease.epoch, seq: lease.seq })
 }
 
-/** An absent or removed node would keep the vote, and so would an older agent. */
-function isWhole(node: TicketsState): boolean {
+/** Whether every node that may count the vote would receive `rest` and obey it. */
+function reachesAllNodes(node: TicketsState): boolean {
   const { config, self, view } = node
+  // A change of the configuration is under way, so it is open which nodes the site has.
   if (view === undefined || view.proposed !== undefined || view.joint !== undefined) return false
+  // The site's nodes have changed lately. A removed one may still run with the vote.
   if (node.durable.state.votesChanged === true) return false
+  // A member may know of further nodes, or runs an agent that does not know `rest`.
   if (!haveSameConfiguration(node) || ringVersion(node) < givesVotesBack) return false
   return config.nodes.every(({ id, site }) => site !== self.site || view.members.includes(id))
 }
 
 /**
- * At receipt. The vote is kept for L, because the lease files that rest on it last that long. The witness's
- * set reports end at once (SPEC RS23).
+ * At receipt. The vote is kept for one ring lease, because this node may already have told its services that
+ * they can act for that long. The witness's set reports end at once (SPEC RS23).
  */
 export function receiveRest({ node, now }: TicketsStep, ticket: Ticket): void {
   const end = after(now, node.config.timings.lease)
@@ -74,7 +102,10 @@ export function receiveRest({ node, now }: TicketsStep, ticket: Ticket): void {
   })
 }
 
-/** At delivery: every node of the site has received the order, so none uses the vote after L'. */
+/**
+ * At delivery: every node of the site has received `rest`, so none uses the vote beyond one ring lease from
+ * now. `leaseStretched` is that time with the margin for clock drift.
+ */
 export function afterRest(
   { node, now }: TicketsStep,
   origin: NodeId,
@@ -96,6 +127,7 @@ export function afterRest(
 export function isGivenBack(node: TicketsState, { ticket, rest, droppedAt }: TicketState): boolean {
   const watch = node.witness.watches.get(ticketLease(ticket))
   if (watch === undefined || rest === undefined || droppedAt === undefined) return false
-  // An accepted witness may issue the tag a second time (SPEC W6.7).
+  // The tag must have been seen before `rest` was received, because a witness that was replaced or rolled
+  // back may issue the same tag a second time (SPEC W6.7).
   return rest.usedUntil === undefined && sameTag(rest, watch) && watch.since <= droppedAt
 }

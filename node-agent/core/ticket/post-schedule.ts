@@ -1,8 +1,21 @@
 /**
- * When to post to the witness if nothing is urgent (SPEC W16). A site posts as often as its leases have to be
- * renewed or watched. If it has none, because views are quorate without the witness and the sites' own votes
- * decide the tickets, a keepalive is enough. This is policy, not safety: a site that is quiet for too long
- * loses time, but no right.
+ * When a site sends its next request to the witness (a "post") if nothing is urgent (SPEC W16).
+ *
+ * The witness lends its votes as leases: one for each site's quorum, and one for each ticket. It has a daily
+ * quota of requests, so a site posts no more often than it has to:
+ * - With something to report, such as an event or a change of its status: at the regular `interval`.
+ * - With a lease to renew or to watch: several times in each TTL. A site watches another's lease because it
+ *   can take that over only when it has "waited it out", that is, seen no renewal for a whole TTL.
+ * - Otherwise only a keepalive, at the interval `quiet` that the witness asks for. This is the usual case:
+ *   the membership (`view`) has quorum without the witness, and the sites' own votes decide the tickets. The
+ *   witness's votes are then "idle" or "at rest", with a TTL of `restTtl`.
+ * - If another site tells the witness that this one is alive, most keepalives are skipped too.
+ *
+ * This is only policy. Leases expire by the clock, so a post that comes too late can delay a takeover or let
+ * a lease lapse, but never extends a right.
+ *
+ * Names that are stored or sent: `voice` is a site's quorum, `voiceTtl` the TTL of the witness's votes, and
+ * `shedding` means that the witness is saving its quota.
  */
 
 import { leaseRenewal, slowestRenewal } from "../../../protocol/configuration/checks/timings.ts"
@@ -37,8 +50,11 @@ import { needsWitness, witnessNeededFrom, witnessVotes } from "./waking.ts"
 export function nextSummary(node: TicketsState, now: Instant): Instant {
   const { nextPost, interval, quiet } = node.witness
   const backoff = backoffUntil(node, now)
+  // Posts keep failing.
   if (backoff !== undefined && backoff > nextPost) return backoff
+  // The membership is waiting for the witness's vote to get quorum.
   if (node.view?.standing.kind === "needs-witness" && !hasQuorum(node, now)) return nextQuorumClaim(node)
+  // The witness has named no longer interval for keepalives.
   if (quiet === undefined || quiet <= interval) return nextPost
   return after(nextPost, millis(Math.max(0, paceOf(node, now) - interval)))
 }
@@ -48,11 +64,13 @@ function nextQuorumClaim(node: TicketsState): Instant {
   const { nextPost, sent, counter } = node.witness
   const lastPost = sent.get(counter)?.at
   const cold = isColdHalf(node) ? coldClaimsFrom(node) : undefined
+  // After a start, the first claim waits until the witness could have learnt of a forced quorum (SPEC FQ6).
   if (cold !== undefined && lastPost !== undefined && lastPost < cold)
     return instant(Math.min(nextPost, cold))
   const end = waitedOutAt(node, quorumLease(node.self.site))
+  // There is no lease to wait for, or a post has gone out since it expired.
   if (end === undefined || lastPost === undefined || lastPost > end) return nextPost
-  // A witness that shows ever new tags with a tiny TTL must not set the pace.
+  // A faulty witness that keeps showing renewals with a tiny TTL must not set the pace.
   return instant(Math.min(nextPost, Math.max(end + 1, lastPost + urgentPause)))
 }
 
@@ -84,8 +102,9 @@ const pace: Derivation<TicketsState, number> = {
 const paceOf = memoized(pace)
 
 /**
- * Among sites that reach each other, the first one that holds a ticket reports for all, because its verdict
- * matters most. Agents before version 0.3.0 leave it to the first site.
+ * Whether another site tells the witness that this one is alive. Among sites that reach each other, the first
+ * one that holds a ticket reports for all, because its view of the services matters most. Agents before
+ * version 0.3.0, which send no `standby` report, leave it to the first site.
  */
 function isReportedFor({ config, self, sites, tickets }: TicketsState): boolean {
   const rank = config.sites.findIndex(({ name }) => name === self.site)
@@ -111,10 +130,14 @@ const awaitsOperator: ReadonlySet<string> = new Set(["configuration-newer", "con
 /** True if nothing has to be posted before the next keepalive or renewal. */
 function canWait(node: TicketsState, now: Instant): boolean {
   const { witness, view, leaving } = node
+  // The membership or the configuration is changing, or the agent is shutting down.
   if (view === undefined || view.proposed !== undefined || leaving !== "no") return false
+  // An alert or the release of a lease has to go out.
   if (hasUrgentEvent(node) || witness.releases.length > 0) return false
+  // The witness fails, is distrusted or refuses, and the site has to notice when that ends.
   if (witness.failures > 0 || witness.quarantine !== undefined) return false
   if (witness.reason !== undefined && !awaitsOperator.has(witness.reason)) return false
+  // An operator has accepted a new witness, whose votes do not count yet.
   if (witness.believeFrom !== undefined && witness.believeFrom > now) return false
   return witness.shedding !== undefined || !hasNews(node, now)
 }
@@ -123,7 +146,11 @@ function hasNews(node: TicketsState, now: Instant): boolean {
   return node.unsent.length > 0 || node.witness.shown !== shownState(node, now)
 }
 
-/** A site that watches a lease never slows down, because that would delay its takeover. */
+/**
+ * Time between posts while a lease is renewed or watched. If the witness is short of quota, a site that only
+ * renews its quorum lease slows down. One that watches a lease never does, because that would delay its
+ * takeover.
+ */
 function renewalOf(node: TicketsState, now: Instant): number {
   const { witness, view, tickets, config } = node
   const isShort = witness.shedding !== undefined && witness.shedding.level !== "failure"
@@ -162,7 +189,9 @@ function isAtRest(node: TicketsState, state: TicketState, now: Instant): boolean
   if (!witnessVotes(node, state)) return true
   const name = ticketLease(state.ticket)
   const lease = node.witness.watches.get(name)?.lease
+  // The lease has not been seen yet.
   if (lease === undefined) return false
+  // At a standby site: the lease is free, and the holder is heard and does not say that it uses the vote.
   if (!holdsTicket(node, state, now)) {
     const isFree = lease.holder === undefined || waitedOut(node, name, now) !== undefined
     const { otherSeen } = state
@@ -170,6 +199,7 @@ function isAtRest(node: TicketsState, state: TicketState, now: Instant): boolean
       return false
     return isFree && otherSeen !== undefined && elapsed(otherSeen, now) < node.config.timings.wanSilent
   }
+  // At the holder: the vote is not needed, and the witness has it as idle at the current epoch.
   const isOwn = lease.holder?.kind === "site" && lease.holder.site === node.self.site
   return !needsWitness(node, state, now) && isOwn && lease.epoch === state.epoch && lease.ttl <= restTtl
 }
@@ -208,8 +238,8 @@ export function siteStateOf(node: TicketsState, view: View): SiteState {
     services: node.ordered.services.map(({ service, assignment }) => {
       const owner = assignment?.owner
       const phase = owner === undefined ? undefined : view.phases.get(owner)?.get(service)?.phase
-      const mandate = assignment === undefined ? epoch(0) : ticketStatusOf(assignment.epoch)
-      return { name: service, state: phase ?? "stopped", owner, epoch: mandate }
+      const ticketEpoch = assignment === undefined ? epoch(0) : ticketStatusOf(assignment.epoch)
+      return { name: service, state: phase ?? "stopped", owner, epoch: ticketEpoch }
     }),
     hears: sitesHeard(node),
   }

@@ -1,19 +1,29 @@
+/**
+ * Keeps a ticket's epoch rising when a live change of the configuration removes the ticket, or all its other
+ * sites (SPEC LC18, LC21).
+ *
+ * A ticket is the right of one site to run some services, as in Booth. Each new holder has a higher epoch,
+ * like a Raft term, and services use that epoch as their fencing token. If a ticket of the same name came
+ * back and began at zero, its services would look older than their predecessors. So a node keeps the ticket's
+ * entry on disk with an epoch above all that it knows, and heartbeats pass these entries to the other sites.
+ * Epochs are only ever raised here, and skipping some is harmless.
+ */
+
 import { type Epoch, epoch, type Ticket } from "../../../protocol/units.ts"
 import { persist } from "../step/step.ts"
 import { maxEpoch, reportGivenAway, updateTicket } from "./site-vote.ts"
 import type { TicketState, TicketsState, TicketsStep } from "./state.ts"
 import { withHighest } from "./stored.ts"
 
-/**
- * A live change removes the ticket. An epoch above all of its epochs is stored, because a ticket of this name
- * may come back (SPEC LC18).
- */
+/** A live change removes the ticket. */
 export function removeTicket(step: TicketsStep, state: TicketState): void {
   reportGivenAway(step, state)
   storeHigherEpoch(step, state)
 }
 
-/** All other sites of the ticket are destroyed. Services start at an epoch above theirs (SPEC LC21). */
+/**
+ * An operator has declared all other sites of the ticket destroyed. Services start at an epoch above theirs.
+ */
 export function continueAlone(step: TicketsStep, state: TicketState): void {
   const knownEpoch = storeHigherEpoch(step, state)
   updateTicket(step.node, state.ticket, () => ({ knownEpoch }))
@@ -39,17 +49,20 @@ export function removedTickets({
   return removed.length === 0 ? undefined : removed.map(({ ticket, epoch }) => [ticket, epoch])
 }
 
+/** Takes over the epochs that another site reports for its removed tickets. */
 export function noteRemovedTickets(
   step: TicketsStep,
   reported: ReturnType<typeof removedTickets> = [],
 ): void {
   const { node } = step
-  for (const [ticket, at] of reported) {
-    updateTicket(node, ticket, ({ heardEpoch }) => ({ heardEpoch: maxEpoch(heardEpoch, at) }))
+  for (const [ticket, lastEpoch] of reported) {
+    // If the ticket exists here, the next claim exceeds this epoch.
+    updateTicket(node, ticket, ({ heardEpoch }) => ({ heardEpoch: maxEpoch(heardEpoch, lastEpoch) }))
     const { tickets } = node.durable.state
     const known = tickets.find((each) => each.ticket === ticket)
-    if (node.tickets.has(ticket) || at <= (known?.epoch ?? 0)) continue
+    // Otherwise the epoch is stored, unless it is known already.
+    if (node.tickets.has(ticket) || lastEpoch <= (known?.epoch ?? 0)) continue
     const others = tickets.filter((each) => each !== known)
-    persist(step, { tickets: [...others, withHighest(ticket, known, { epoch: at })] })
+    persist(step, { tickets: [...others, withHighest(ticket, known, { epoch: lastEpoch })] })
   }
 }

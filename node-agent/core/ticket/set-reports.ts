@@ -1,8 +1,31 @@
 /**
- * In-sync sets at the voters of a ticket (SPEC RS19, RS23 to RS26). With each vote, a voter names the newest
- * set that it has stored: its set report, called `word` in names and in SPEC. Two majorities share a voter,
- * so a site that gains the ticket learns of each set that a majority had stored.
+ * How a site that gains a ticket finds out which replicas have all the data (SPEC RS19, RS23 to RS26).
+ *
+ * An "in-sync set" lists the nodes that have every acknowledged write of a service, and only such a node may
+ * be promoted. The site that holds the ticket changes the set, and each new set has a higher number, which
+ * begins with the ticket's epoch (like a Raft term). The danger is a stale set: the old holder drops this
+ * site's replica and goes on writing, and this site later promotes that replica.
+ *
+ * The ticket's voters (its sites and the witness) prevent that. With each vote, a voter names the newest set
+ * that it has stored: its "set report", stored and sent as `word`.
+ * - A primary keeps waiting for a node of another site until a majority of the voters has reported the set in
+ *   which that node is leaving (`isStoredByVoters`).
+ * - A new holder promotes nothing until enough voters to overlap every majority have reported no set newer
+ *   than the one it knows (`sitesToAsk`). It is then "certain".
+ *
+ * So the new holder learns of every set that a majority has stored. Nor can the old holder complete a change
+ * afterwards, because a voter that has voted at the new epoch gives no vote, and so no report, at a lower
+ * one.
+ *
+ * A voter that is new or has lost its state would seem to say that nothing happened. So a set names the
+ * voters under which it was made, and a report `counts` only if its set names the current ones
+ * (`isAtVoters`). A service's first set, and the sets of older agents, name none; `sitesWithUnknownSets`
+ * covers those. When in doubt the site waits, until an operator accepts the possible loss. A voter that is
+ * restored from a backup without anybody noticing does break the argument (SPEC RS26.6).
+ *
+ * `pledge` is the stored name of this site's own vote, and a `view` is a membership.
  */
+
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { ticketMajority, ticketVoters } from "../../../protocol/configuration/votes.ts"
 import {
@@ -25,21 +48,23 @@ import { updateTicket } from "./site-vote.ts"
 import type { SetReport, TicketState, TicketsState, TicketsStep } from "./state.ts"
 import { holdsTicket, needsTicket } from "./votes.ts"
 
-/** Whether this site has ordered the set itself, at its current ticket epoch. */
+/** Whether this site has made the set itself, at its current ticket epoch. */
 export function isOfThisGrant(node: TicketsState, state: TicketState, set: InSyncSet | undefined): boolean {
   if (set === undefined || ticketEpochOf(set.number) < state.epoch) return false
   return siteOf(node, set.nodes[0]) === node.self.site
 }
 
-function reportsOn({ words = [], epoch: at }: TicketState, name: ServiceName): readonly SetReport[] {
-  return words.filter((word) => word.service === name && word.epoch === at)
+function reportsOn({ words = [], epoch: voteEpoch }: TicketState, name: ServiceName): readonly SetReport[] {
+  return words.filter((report) => report.service === name && report.epoch === voteEpoch)
 }
 
 /** Sites that may know of newer data. Empty once this site may promote one of its nodes (SPEC RS19). */
 export function unheardSites(node: TicketsState, service: ServiceConfig): readonly SiteId[] {
   const state = node.tickets.get(service.ticket)
+  // No other site can hold the ticket.
   if (state === undefined || !needsTicket(node, service.ticket)) return []
-  // Set reports reach only the coordinator, and only a promotion needs them.
+  // Set reports reach only the coordinator, and only a promotion needs them. Otherwise it is enough that the
+  // site has made a set at this epoch.
   const isPromoting = node.view?.coordinator === node.self.id && !isAssigned(node, service)
   if (!isPromoting && isOfThisGrant(node, state, storedSet(node, service.name))) return []
   if (isCertain(node, service)) return []
@@ -51,12 +76,15 @@ function isAssigned({ ordered, view }: TicketsState, { name }: ServiceConfig): b
   return assignment?.revoked === false && view?.incarnations.get(assignment.owner) === assignment.incarnation
 }
 
+/** The sites whose answer is still missing. Empty if the reports show that no newer set exists. */
 function sitesToAsk(node: TicketsState, state: TicketState, service: ServiceConfig): readonly SiteId[] {
   const newest = newestSet(node, service)
+  // A set that names no voters may have been replaced without a majority, so reports prove nothing.
   if (!isAtVoters(node, newest)) return sitesWithUnknownSets(node, state, service)
   const heard = reportsOn(state, service.name).filter(
     ({ number, counts }) => counts && compareSetNumbers(number, newest?.number ?? noSet) <= 0,
   )
+  // This site counts as one voter, if its own report would.
   const own = Number(isAtVoters(node, storedSet(node, service.name)))
   // Any group of this many voters overlaps every majority.
   const needed =
@@ -64,12 +92,17 @@ function sitesToAsk(node: TicketsState, state: TicketState, service: ServiceConf
   if (own + heard.length >= needed) return []
   const sites = otherSitesOf(node, state.ticket)
   const unheard = sites.filter((site) => !heard.some(({ voter }) => voter === site))
-  // Older agents report no set, and a site that has lost its state knows nothing of its own sets.
+  // Too few reports. That is still enough if this site's own counts, and each missing one is of a site with
+  // older agents, whose heartbeats stand in for it.
   const isAllReported = own === 1 && unheard.every((site) => isOlderAndDone(node, state, service, site))
   if (isAllReported) return []
   return unheard.length > 0 ? unheard : sites
 }
 
+/**
+ * Whether a site with agents from before set reports has named its set in a heartbeat, and has said that it
+ * makes no more sets below this site's epoch (SPEC RS29.3).
+ */
 function isOlderAndDone(
   node: TicketsState,
   state: TicketState,
@@ -81,29 +114,35 @@ function isOlderAndDone(
 }
 
 /**
- * The newest known set names no voters, so each site that may have ordered a later one has to confirm that it
- * will order no more (SPEC RS29).
+ * The newest known set names no voters. So each site that may have made a later one has to confirm in a
+ * heartbeat, which also carries its newest set, that it is done with all earlier epochs (`through`). Returns
+ * the sites that have not (SPEC RS29).
  */
 function sitesWithUnknownSets(
   node: TicketsState,
   state: TicketState,
   service: ServiceConfig,
 ): readonly SiteId[] {
-  const before = state.epoch - 1
+  const previousEpoch = state.epoch - 1
   const set = newestSet(node, service)
-  const known = ticketEpochOf(set?.number ?? noSet)
+  const setEpoch = ticketEpochOf(set?.number ?? noSet)
   const origin = siteOf(node, set?.nodes[0])
   // A replacement witness may grant the same epochs again.
-  const mayBeGivenTwice = node.witness.believeFrom !== undefined && known === before
+  const mayBeGivenTwice = node.witness.believeFrom !== undefined && setEpoch === previousEpoch
   return otherSitesOf(node, state.ticket).filter((site) => {
-    // The site that ordered the set may have changed it since. The others can only have ordered later ones.
-    const mayKnowMore = site === origin ? known <= before : known < before || mayBeGivenTwice
+    // The site that made the set may have changed it since. The others can only have made one at a later
+    // epoch.
+    const mayKnowMore =
+      site === origin ? setEpoch <= previousEpoch : setEpoch < previousEpoch || mayBeGivenTwice
     const { through = -1 } = node.sites.get(site)?.replicas.get(service.name) ?? {}
-    return mayKnowMore && through < before
+    return mayKnowMore && through < previousEpoch
   })
 }
 
-/** The highest ticket epoch at which this site no longer assigns services (SPEC RS29). */
+/**
+ * The highest ticket epoch at which this site no longer assigns services or makes sets, because it has
+ * released that epoch, voted for another site at it, or voted at a higher one (SPEC RS29).
+ */
 export function assignsNothingThrough({ self }: TicketsState, state: TicketState): Epoch {
   const { knownEpoch, givenUp, pledge } = state
   const isForOther = pledge?.epoch === knownEpoch && pledge.site !== self.site
@@ -111,8 +150,9 @@ export function assignsNothingThrough({ self }: TicketsState, state: TicketState
 }
 
 /**
- * Whether the site has learnt that no newer set exists, and has held the ticket ever since (SPEC RS19). A
- * newer set of another site shows that an operator or RS29 was wrong, and the voters are asked again.
+ * Whether the site has learnt that no newer set exists, and has held the ticket ever since, so that no other
+ * site can have made one (SPEC RS19). If one turns up all the same, for example after an operator accepted a
+ * loss, the voters are asked again.
  */
 export function isCertain(node: TicketsState, service: ServiceConfig): boolean {
   const state = node.tickets.get(service.ticket)
@@ -139,8 +179,10 @@ export function trackSetReports(step: TicketsStep, ticket: Ticket): void {
 function noteCertainty({ node, now }: TicketsStep, service: ServiceConfig): void {
   const state = node.tickets.get(service.ticket)
   const { gainedAt } = state ?? {}
+  // The site has not gained the ticket, or is certain already.
   if (state === undefined || gainedAt === undefined || isCertain(node, service)) return
   if (!needsTicket(node, state.ticket) || !holdsTicket(node, state, now)) return
+  // Reports are missing, and no operator has agreed to go on without them.
   if (!isLossAccepted(node, service) && sitesToAsk(node, state, service).length > 0) return
   const before = state.certain?.gainedAt === gainedAt ? state.certain.sets : new Map()
   const sets = withEntry(before, service.name, newestSet(node, service)?.number ?? noSet)
@@ -149,17 +191,20 @@ function noteCertainty({ node, now }: TicketsStep, service: ServiceConfig): void
   node.nextWanHeartbeat = now
 }
 
+/** Whether an operator has agreed to go on from the newest known set, even if that loses writes. */
 export function isLossAccepted(node: TicketsState, service: ServiceConfig): boolean {
   const { lossAccepted } = node.ordered.services.find((each) => each.service === service.name) ?? {}
   return lossAccepted?.set === (newestSet(node, service)?.number ?? noSet)
 }
 
 /**
- * Whether this site may store a set that another site or the witness reported. Its own reports become valid
+ * Whether this site may store a set that another site or the witness reported. Its own reports begin to count
  * with the first set that names the voters, so that set must be known to be the newest (SPEC RS26).
  */
 export function mayStore(node: TicketsState, service: ServiceConfig, set: InSyncSet): boolean {
+  // Storing it does not make this site's reports begin to count.
   if (!isAtVoters(node, set) || isAtVoters(node, storedSet(node, service.name))) return true
+  // Otherwise this site, or another that has reported its set, must have been certain.
   if (isCertain(node, service)) return true
   return [...node.sites.values()].some(({ replicas }) => replicas.get(service.name)?.wasCertain === true)
 }
@@ -175,18 +220,24 @@ export function mayNameVoters(node: TicketsState, service: ServiceConfig): boole
   const state = node.tickets.get(service.ticket)
   if (state === undefined || !isCertain(node, service) || hasOlderVoter(node, service)) return false
   const own = storedSet(node, service.name)?.number ?? noSet
-  const words = reportsOn(state, service.name).filter(({ number }) => compareSetNumbers(number, own) <= 0)
-  return otherSitesOf(node, service.ticket).every((site) => words.some(({ voter }) => voter === site))
+  const reports = reportsOn(state, service.name).filter(({ number }) => compareSetNumbers(number, own) <= 0)
+  return otherSitesOf(node, service.ticket).every((site) => reports.some(({ voter }) => voter === site))
 }
 
-/** Whether a majority of the voters had stored this set when they voted at its epoch (SPEC RS24). */
+/**
+ * Whether a majority of the voters had stored this set when they voted at its epoch. Only then may the
+ * primary stop waiting for the nodes that are leaving it (SPEC RS24).
+ */
 export function isStoredByVoters(node: TicketsState, service: ServiceConfig, set: InSyncSet): boolean {
   const { name, ticket } = service
   const state = node.tickets.get(ticket)
+  // The rule does not apply: the ticket has one site, or the set names no voters.
   if (state === undefined || !needsTicket(node, ticket) || !isAtVoters(node, set)) return true
   const named = reportsOn(state, name).filter(({ number }) => number === set.number)
+  // This site and the voters that have named exactly this set are a majority.
   if (isOfThisGrant(node, state, set) && 1 + named.length >= ticketMajority(node.config, ticket)) return true
-  // A downgraded site sends no set reports. It promotes no node that has left its own set.
+  // A site that was downgraded sends no set reports. Its heartbeat with this set is enough, because it
+  // promotes no node that has left the set that it has stored.
   return (set.leaving ?? []).every((id) => hasOlderSiteStored(node, set, siteOf(node, id)))
 }
 
@@ -216,20 +267,24 @@ export function askVotersNow({ node, now }: TicketsStep, name: ServiceName): voi
   if (state && holdsTicket(node, state, now)) updateTicket(node, state.ticket, () => ({ nextClaim: now }))
 }
 
+/**
+ * Another site's set report. It is timed like the vote that it comes with, from the sending of the request.
+ */
 export function onSetReport({ node }: TicketsStep, message: SiteMessage & { readonly kind: "word" }): void {
-  const { id, service, epoch: at, number, counts } = message
+  const { id, service, epoch: voteEpoch, number, counts } = message
   for (const { ticket, requests } of node.tickets.values()) {
     const request = requests.get(id)
-    if (request?.epoch !== at) continue
+    if (request?.epoch !== voteEpoch) continue
     const until = after(request.sent, node.config.timings.mandateTtl)
-    noteSetReport(node, ticket, { voter: request.voter, service, epoch: at, number, counts, until })
+    noteSetReport(node, ticket, { voter: request.voter, service, epoch: voteEpoch, number, counts, until })
   }
 }
 
-export function noteSetReport(node: TicketsState, ticket: Ticket, word: SetReport): void {
+/** Keeps one report for each voter and service: the one that expires last. */
+export function noteSetReport(node: TicketsState, ticket: Ticket, report: SetReport): void {
   updateTicket(node, ticket, ({ words = [] }) => {
-    const known = words.find(({ voter, service }) => voter === word.voter && service === word.service)
-    if (known !== undefined && known.until > word.until) return {}
-    return { words: [...words.filter((each) => each !== known), word] }
+    const known = words.find(({ voter, service }) => voter === report.voter && service === report.service)
+    if (known !== undefined && known.until > report.until) return {}
+    return { words: [...words.filter((each) => each !== known), report] }
   })
 }

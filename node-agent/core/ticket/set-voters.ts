@@ -1,7 +1,23 @@
 /**
- * The rules under which an in-sync set was ordered (SPEC RS26, RS29). A set that names its ticket's current
- * voters is stored at a majority of them (RS24). Any other set may have a successor that only one site knows.
+ * Whose report about an in-sync set can be trusted (SPEC RS26, RS29).
+ *
+ * An "in-sync set" lists the nodes that have every acknowledged write of a service, and only such a node may
+ * be promoted. A node of another site leaves the set only when a majority of the ticket's voters (its sites
+ * and the witness) has stored the change. With its vote, each voter reports the newest set that it has
+ * stored, so a new holder of the ticket learns of that change from a voter that both majorities share
+ * (`set-reports.ts`).
+ *
+ * That argument fails if the voters have changed, or if one has lost its state and seems to say that nothing
+ * happened. So each set names the ticket and the voters under which it was made, and a voter's report is
+ * valid only if the set that it has stored names the current ones (`isAtVoters`). A voter with an empty disk
+ * thus counts as missing, which can delay a promotion but not allow a wrong one. A set that names no voters
+ * (a service's first one, or an older agent's) may have a successor that only one site knows.
+ *
+ * The witness stores its sets in the "memo" of the ticket, which may be left over from an earlier cluster of
+ * the same name. So the first set that names the voters also chooses a "lineage", an id that its successors
+ * inherit, and a set in the memo with another lineage is ignored.
  */
+
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { isWitnessVoter, ticketVoters } from "../../../protocol/configuration/votes.ts"
 import type { ServiceName, SiteId, Ticket } from "../../../protocol/units.ts"
@@ -12,6 +28,7 @@ import { needsTicket, witnessVoter } from "./votes.ts"
 
 type Configured = Pick<TicketsState, "config">
 
+/** The set that this site's members have agreed on and stored. */
 export function storedSet({ ordered }: TicketsState, name: ServiceName): InSyncSet | undefined {
   return ordered.inSync?.find(({ service }) => service === name)
 }
@@ -44,14 +61,16 @@ export function isOfLineage(node: TicketsState, written: InSyncSet): boolean {
   return reported === undefined || reported.lineage === written.lineage
 }
 
+/** Whether a set in the ticket's memo is a valid report of the witness. */
 export function isValidInMemo(node: TicketsState, written: InSyncSet): boolean {
   return isAtVoters(node, written) && isOfLineage(node, written)
 }
 
-/** A voter whose set report would not be valid now. */
+/** A voter whose set report would not be valid now. It may well be reachable. */
 export interface SilentVoter {
   /** The name of a site, or `witnessVoter`. */
   readonly voter: string
+  /** It runs a version without set reports, lacks a valid set that other sites have, or has got none yet. */
   readonly reason: "older" | "lost-state" | "no-set"
 }
 
@@ -65,6 +84,7 @@ export function silentVoters(node: TicketsState, service: ServiceConfig): readon
   const stored = storedSet(node, service.name)
   const others = otherSitesOf(node, service.ticket).map((voter) => {
     const reported = node.sites.get(voter)?.replicas.get(service.name)
+    // A site that has reported nothing is assumed to be like this one.
     const counts = reported === undefined ? isAtVoters(node, stored) : reported.counts === true
     return { voter, counts, isOlder: reported !== undefined && reported.counts === undefined }
   })
@@ -79,7 +99,10 @@ export function silentVoters(node: TicketsState, service: ServiceConfig): readon
   return reason === undefined ? silentSites : [...silentSites, { voter: witnessVoter, reason }]
 }
 
-/** Only the holder's coordinator tracks the memo. The other nodes rely on what it wrote into the set. */
+/**
+ * Why the witness would give no valid report; undefined if it would, or is no voter. Only the holder's
+ * coordinator tracks the memo. The other nodes rely on what it wrote into the set.
+ */
 function silenceOfWitness(node: TicketsState, { name, ticket }: ServiceConfig): InSyncSet["witness"] {
   if (!isWitnessVoter(node.config, ticket)) return undefined
   const { memo, gainedAt } = node.tickets.get(ticket) ?? {}
@@ -95,7 +118,10 @@ export function hasOlderVoter(node: TicketsState, service: ServiceConfig): boole
   return silentVoters(node, service).some(({ reason }) => reason === "older")
 }
 
-/** Whether writes may begin to wait for nodes of other sites, which can then take over (SPEC RS27). */
+/**
+ * Whether writes may begin to wait for nodes of other sites, which can then take over. That needs voters that
+ * can store the later removal of such a node (SPEC RS27).
+ */
 export function mayWaitForOtherSites(node: TicketsState, service: ServiceConfig): boolean {
   if (service.otherSites === undefined) return false
   return isAtVoters(node, storedSet(node, service.name)) && !hasOlderVoter(node, service)
@@ -103,11 +129,15 @@ export function mayWaitForOtherSites(node: TicketsState, service: ServiceConfig)
 
 export type Rules = Pick<InSyncSet, "voters" | "lineage" | "witness">
 
-/** The rule fields of a set. A set without voters records only whether the witness is too old. */
+/**
+ * What the next set records about its voters. A set without voters records only whether the witness is too
+ * old to store sets.
+ */
 export function rulesOf(node: TicketsState, service: ServiceConfig, hasVoters: boolean): Rules {
   const witness = needsTicket(node, service.ticket) ? silenceOfWitness(node, service) : undefined
   if (!hasVoters) return witness === "older" ? { witness } : {}
   const before = storedSet(node, service.name)
+  // The first set that names the voters begins a lineage, from the id of this start of the agent.
   const lineage = isAtVoters(node, before) ? before?.lineage : `${node.startId ?? 0}/${before?.number}`
   return { voters: votersOf(node, service.ticket), lineage, ...(witness && { witness }) }
 }
@@ -124,7 +154,10 @@ export function newerOfRemoved(node: TicketsState): readonly InSyncSet[] {
   })
 }
 
-/** A site with an outdated set of previous voters. Voters may change only if there is none (SPEC RS26). */
+/**
+ * A site that still has an outdated set of previous voters. The voters may change only if there is none,
+ * because that set would be valid again if those voters returned (SPEC RS26.5).
+ */
 export function siteWithOutdatedSet(node: TicketsState, destroyed: readonly SiteId[]): SiteId | undefined {
   const isOutdated = (set: InSyncSet | undefined): boolean =>
     set?.voters !== undefined &&

@@ -1,8 +1,26 @@
 /**
- * The site's vote for a ticket (SPEC M3-M7; `pledge` in names), bound to one site for a duration. A
- * vote is an ordered message. Every member stores it before it is sent to the claimant, and it is in
- * the memo if the view needs the witness. A member treats the site as bound until TTL' after its own latest
- * delivery. Between two votes, the later one wins (`vote-numbers.ts`); for the same vote, the later expiry.
+ * How the nodes of a site keep its one vote for a ticket (SPEC M3 to M7, M11).
+ *
+ * A site holds a ticket while a majority of the voters (the ticket's sites and the witness) votes for it.
+ * That excludes a second holder only if each voter stays bound for as long as its vote is counted, even if
+ * its nodes crash or its ring splits. So a vote, once the coordinator has decided on it (`vote-requests.ts`),
+ * is a message in the ring's total order, and takes two steps like Totem's safe delivery:
+ * - At receipt, each member writes it to disk (`storeVote`).
+ * - At delivery, all members have stored it. Only then is it announced to the claimant (`afterVote`).
+ *
+ * Any later membership with quorum therefore knows the vote. Either it shares a node with this one, or it
+ * reads the "memo", a copy of the site's state that a membership keeps at the witness while its quorum
+ * depends on the witness. Each member treats the site as bound for the vote's TTL, plus a margin for clock
+ * drift, from its own latest delivery. That is after the claimant sent its request, from which the claimant
+ * times the vote. When members know different votes, the later one wins (`vote-numbers.ts`), and for the same
+ * vote the later expiry. In doubt a vote binds, which can only delay a takeover.
+ *
+ * A holder can release its ticket, so that the voters need not wait. That takes the same two steps: all its
+ * members stop counting the votes at receipt, and the voters are told after delivery.
+ *
+ * Names that are stored or sent: `pledge` is a site's vote, `unpledge` a release (here also "withdrawal"),
+ * `mandate` a ticket, and `voice` the quorum that the witness lends. A `view` is a membership. Epochs number
+ * the claims of a ticket, like Raft's terms.
  */
 
 import {
@@ -50,15 +68,15 @@ export function endClaims(node: TicketsState): void {
 }
 
 /**
- * At receipt: stores a vote that is not on the disk yet. Returns the write to wait for; undefined:
- * none.
+ * At receipt: stores a vote that is not on the disk yet. A renewal needs no write, because a node that starts
+ * treats its stored vote as just renewed. Returns the write to wait for, if any.
  */
 export function storeVote(step: TicketsStep, message: VoteMessage): number | undefined {
   const { node } = step
-  const { ticket, site, epoch: at } = message
+  const { ticket, site, epoch: voteEpoch } = message
   const stored = node.durable.state.pledges.find((pledge) => pledge.ticket === ticket)
-  const known = stored?.site === site && compareVotes(stored, message) === 0 && stored.epoch === at
-  if (!known) writeVote(step, { ticket, site, ...orderOf(message), epoch: at })
+  const known = stored?.site === site && compareVotes(stored, message) === 0 && stored.epoch === voteEpoch
+  if (!known) writeVote(step, { ticket, site, ...orderOf(message), epoch: voteEpoch })
   return node.durable.written < node.durable.pledgeWrite ? node.durable.pledgeWrite : undefined
 }
 
@@ -74,18 +92,21 @@ function writeVote(step: TicketsStep, pledge: DurableVote): void {
   markWrite(node, { pledgeWrite })
 }
 
-/** Every member has the vote on its disk, so the coordinator answers the claimant. */
+/**
+ * At delivery: every member has the vote on its disk, so the coordinator that ordered it answers the
+ * claimant.
+ */
 export function afterVote(
   step: TicketsStep,
   { origin, receivedAt }: LoggedMessage,
   message: VoteMessage,
 ): void {
   const { node, now } = step
-  const { ticket, site, number, epoch: at, request } = message
+  const { ticket, site, number, epoch: voteEpoch, request } = message
   const before = node.tickets.get(ticket)
   const bound = before === undefined ? undefined : boundTo(before, now)
-  const mine = origin === node.self.id
-  if (mine && bound !== undefined && bound.site !== site) {
+  const isOrderedHere = origin === node.self.id
+  if (isOrderedHere && bound !== undefined && bound.site !== site) {
     // One coordinator checks before it orders, so this is never expected. The vote is bound elsewhere
     // and is not sent.
     log(step, "error", "pledge-conflict", { ticket, bound: bound.site, asked: site })
@@ -95,23 +116,31 @@ export function afterVote(
     }))
     return
   }
-  // The other members use only the number, because the origin checked the expiry by its own clock, and theirs
-  // may be slightly behind.
+  // The other members do not check that the previous vote has expired. The coordinator did so by its own
+  // clock, and theirs may be slightly behind.
   noteVote(step, message, uncontestedAfter(node, receivedAt))
   if (site !== node.self.site) {
     reportGivenAway(step, before)
     updateTicket(node, ticket, (state) => abandoned(state, now))
   }
-  if (!mine) return
+  if (!isOrderedHere) return
   updateTicket(node, ticket, (state) => (state.ordering?.number === number ? { ordering: undefined } : {}))
   if (request.node === node.self.id)
-    afterMemo(step, { kind: "own-vote", ticket, epoch: at, request: request.id })
-  else afterMemo(step, { kind: "pledge-answer", to: request.node, ticket, epoch: at, request: request.id })
+    afterMemo(step, { kind: "own-vote", ticket, epoch: voteEpoch, request: request.id })
+  else
+    afterMemo(step, {
+      kind: "pledge-answer",
+      to: request.node,
+      ticket,
+      epoch: voteEpoch,
+      request: request.id,
+    })
 }
 
 /**
- * Every member is bound from its own delivery, which follows the receipt by this node. A view that shares no
- * member with this one may not know the vote, but it needs the quorum lease first.
+ * Until when no membership of this site can have voted for another site. Every member is bound from its own
+ * delivery, which follows the receipt by this node. A membership that shares no node with this one may not
+ * know the vote, but it has no quorum before the witness's loan to this one has ended.
  */
 function uncontestedAfter(
   { view, config }: TicketsState,
@@ -133,8 +162,8 @@ function abandoned(state: TicketState, now: Instant): Partial<TicketState> {
 }
 
 /**
- * Gives up every ticket that the site holds or claims, because no member knows whether it was given up
- * before (SPEC V12).
+ * Gives up every ticket that the site holds or claims. After members have lost their state files, none may
+ * know whether a ticket was released before (SPEC V12).
  */
 export function abandonTickets(step: TicketsStep): void {
   for (const state of step.node.tickets.values()) {
@@ -143,13 +172,19 @@ export function abandonTickets(step: TicketsStep): void {
   }
 }
 
-/** A view ordered this vote, but a member did not deliver it. It still binds the site. */
+/**
+ * The ring broke between this member's receipt of a vote and its delivery. The coordinator may have delivered
+ * and announced the vote, so it binds the site (SPEC M7).
+ */
 export function voteRecovered(step: TicketsStep, message: VoteMessage): void {
   storeVote(step, message)
   noteVote(step, message, undefined)
 }
 
-/** The later vote wins. Each place has one vote, so another site in the same place is ignored. */
+/**
+ * Whether a vote takes the place of the known one: it is later, or it is the same vote again. One number
+ * identifies one vote, so a vote for another site with the same number is ignored.
+ */
 function displaces(pledge: GivenVote, known: SiteVote | undefined): boolean {
   if (known === undefined || compareVotes(pledge, known) > 0) return true
   return compareVotes(pledge, known) === 0 && pledge.site === known.site
@@ -158,14 +193,18 @@ function displaces(pledge: GivenVote, known: SiteVote | undefined): boolean {
 /** What is known of a vote, together with what was known before. */
 function merged(vote: SiteVote, known: SiteVote | undefined): SiteVote {
   if (known === undefined) return vote
+  // Votes for different sites: the later one wins. The earlier had expired, was released or was never
+  // announced.
   if (vote.site !== known.site) return displaces(vote, known) ? vote : known
   const order = compareVotes(vote, known)
   const until = instant(Math.max(vote.until, known.until))
+  // The same vote: the later of each time.
   if (order === 0) {
     const times = [vote.uncontestedUntil, known.uncontestedUntil].filter((time) => time !== undefined)
     return { ...vote, until, uncontestedUntil: times.length > 0 ? instant(Math.max(...times)) : undefined }
   }
-  // If the later vote was never delivered, other views may have continued to renew the earlier one.
+  // Two votes for one site. If the later one was never delivered, other memberships may have continued to
+  // renew the earlier one, so the later expiry applies.
   const later = order > 0 ? vote : known
   return later.uncontestedUntil === undefined ? { ...later, until } : later
 }
@@ -176,17 +215,17 @@ function isRenewedBy(vote: SiteVote, known: SiteVote | undefined): known is Site
 
 function noteVote(step: TicketsStep, message: VoteMessage, uncontestedUntil: Instant | undefined): void {
   const { node, now } = step
-  const { ticket, site, number, epoch: at } = message
+  const { ticket, site, number, epoch: voteEpoch } = message
   const vote = {
     site,
     ...orderOf(message),
-    epoch: at,
+    epoch: voteEpoch,
     until: after(now, voteDuration(node)),
     uncontestedUntil,
   }
   updateTicket(node, ticket, (state) => ({
-    knownEpoch: epoch(Math.max(state.knownEpoch, at)),
-    heardEpoch: epoch(Math.max(state.heardEpoch, at)),
+    knownEpoch: epoch(Math.max(state.knownEpoch, voteEpoch)),
+    heardEpoch: epoch(Math.max(state.heardEpoch, voteEpoch)),
     pledgeNumber: Math.max(state.pledgeNumber, number),
     // A renewal binds from now, even if the vote before it had a longer TTL (SPEC LC5.6).
     pledge: merged(
@@ -201,51 +240,55 @@ function noteVote(step: TicketsStep, message: VoteMessage, uncontestedUntil: Ins
  * for the ticket. The coordinator informs the voters when it delivers the release, that is, after every
  * member has received it. Other members may deliver it much later (SPEC M11).
  */
-function heardWithdrawal(step: TicketsStep, { ticket, site, epoch: at }: WithdrawalMessage): void {
+function heardWithdrawal(step: TicketsStep, { ticket, site, epoch: endedEpoch }: WithdrawalMessage): void {
   const { node, now } = step
+  // Another site's release frees this site's vote only at delivery (`afterWithdrawal`).
   if (site !== node.self.site) return
   const before = node.tickets.get(ticket)
-  if ((before?.epoch ?? 0) <= at) reportGivenAway(step, before)
+  if ((before?.epoch ?? 0) <= endedEpoch) reportGivenAway(step, before)
   updateTicket(node, ticket, (state) => ({
-    givenUp: maxEpoch(state.givenUp, at),
-    heardEpoch: maxEpoch(state.heardEpoch, at),
-    ...(state.epoch <= at ? givenAway(now) : {}),
+    givenUp: maxEpoch(state.givenUp, endedEpoch),
+    heardEpoch: maxEpoch(state.heardEpoch, endedEpoch),
+    ...(state.epoch <= endedEpoch ? givenAway(now) : {}),
   }))
 }
 
 /**
- * At receipt of a release by the own site: every member stores it before any voter learns of it,
- * because a member that was away still has live votes (SPEC M11). Returns the write to wait for;
- * undefined: none.
+ * At receipt of a release. If it is this site's, every member stores it before any voter learns of it. A
+ * member that was away still has unexpired votes, and the membership that it returns to must know that they
+ * are void (SPEC M11). Returns the write to wait for, if any.
  */
 export function storeWithdrawal(step: TicketsStep, message: WithdrawalMessage): number | undefined {
   const { node } = step
-  const { ticket, site, epoch: at } = message
+  const { ticket, site, epoch: endedEpoch } = message
   heardWithdrawal(step, message)
   if (site !== node.self.site) return undefined
   const { tickets } = node.durable.state
   const known = tickets.find((entry) => entry.ticket === ticket)
-  if (at > (known?.givenUp ?? 0)) {
+  if (endedEpoch > (known?.givenUp ?? 0)) {
     const others = tickets.filter((each) => each.ticket !== ticket)
-    const pledgeWrite = persist(step, { tickets: [...others, withHighest(ticket, known, { givenUp: at })] })
+    const pledgeWrite = persist(step, {
+      tickets: [...others, withHighest(ticket, known, { givenUp: endedEpoch })],
+    })
     markWrite(node, { pledgeWrite })
   }
   return node.durable.written < node.durable.pledgeWrite ? node.durable.pledgeWrite : undefined
 }
 
 /**
- * The site that held the vote gave the ticket up, so the vote is free at once. After a restart a voter
- * does not know this, and waits.
+ * At delivery of a release: the site that had this site's vote no longer counts it, so the vote is free at
+ * once. That is not stored, so a voter that restarts waits for the vote to expire. `stopped` says that all
+ * services had stopped, which spares the next holder the fencing.
  */
 export function afterWithdrawal(step: TicketsStep, message: WithdrawalMessage): void {
-  const { ticket, site, epoch: at, stopped } = message
+  const { ticket, site, epoch: endedEpoch, stopped } = message
   heardWithdrawal(step, message)
   updateTicket(step.node, ticket, (state) => ({
-    pledge: state.pledge?.site === site && state.pledge.epoch <= at ? undefined : state.pledge,
-    releasedEpoch: stopped ? maxEpoch(state.releasedEpoch, at) : state.releasedEpoch,
+    pledge: state.pledge?.site === site && state.pledge.epoch <= endedEpoch ? undefined : state.pledge,
+    releasedEpoch: stopped ? maxEpoch(state.releasedEpoch, endedEpoch) : state.releasedEpoch,
     // This epoch was only observed, not voted for, so another site's failed claim does not end a vote that is
     // being renewed (SPEC M6).
-    heardEpoch: maxEpoch(state.heardEpoch, at),
+    heardEpoch: maxEpoch(state.heardEpoch, endedEpoch),
   }))
 }
 
@@ -264,20 +307,22 @@ export function adoptVote(
   const state = node.tickets.get(ticket)
   if (state === undefined) return
   const until = after(now, remaining)
-  const { site, number, epoch: at } = pledge
+  const { site, number, epoch: voteEpoch } = pledge
   const known = state.pledge
-  const vote = { site, ...orderOf(pledge), epoch: at, until, uncontestedUntil }
+  const vote = { site, ...orderOf(pledge), epoch: voteEpoch, until, uncontestedUntil }
   updateTicket(node, ticket, () => ({ pledge: merged(vote, known) }))
+  // A later vote is known already.
   if (!displaces(pledge, known)) return
+  // The same vote is known, and binds at least as long.
   if (known !== undefined && compareVotes(pledge, known) === 0 && known.until >= until) return
   updateTicket(node, ticket, () => ({
     pledgeNumber: Math.max(state.pledgeNumber, number),
-    knownEpoch: maxEpoch(state.knownEpoch, at),
-    heardEpoch: maxEpoch(state.heardEpoch, at),
+    knownEpoch: maxEpoch(state.knownEpoch, voteEpoch),
+    heardEpoch: maxEpoch(state.heardEpoch, voteEpoch),
   }))
   const stored = node.durable.state.pledges.find((each) => each.ticket === ticket)
   if (stored === undefined || compareVotes(stored, pledge) < 0)
-    writeVote(step, { ticket, site, ...orderOf(pledge), epoch: at })
+    writeVote(step, { ticket, site, ...orderOf(pledge), epoch: voteEpoch })
 }
 
 export function maxEpoch(a: Epoch, b: Epoch): Epoch {

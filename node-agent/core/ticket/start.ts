@@ -1,4 +1,21 @@
-/** The initial ticket state: the votes from the durable record, and no reports from other sites. */
+/**
+ * What a node assumes about tickets when its agent starts, or when a live change adds or removes some
+ * (SPEC M9, LC18).
+ *
+ * A site holds a ticket while a majority of the voters (its sites and the witness) votes for it, and a vote
+ * binds its voter for a TTL. A restart must not free a voter early. The node's state file (its "record") says
+ * whom the site last voted for, but not until when, because renewals are not written. So the node assumes the
+ * worst in both directions:
+ * - The vote that its site gave was renewed just now, and binds for a whole TTL.
+ * - Its site has received no votes and holds nothing, until members or voters say otherwise.
+ * - If the record is lost, the site may have voted for anyone. The node has "amnesia" for a whole TTL, and
+ *   the site can vote only if it has quorum without this node.
+ *
+ * A wrong assumption costs time, but gives no site a right. The epochs, which number a ticket's claims like
+ * Raft's terms, are read from the record, so that they keep rising.
+ *
+ * `pledge` is the stored name of a site's vote. `state.ts` explains the fields.
+ */
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { ticketVoters } from "../../../protocol/configuration/votes.ts"
@@ -13,14 +30,14 @@ export function startTickets(
   below: StepState,
   now: Instant,
 ): Omit<TicketsState, keyof QuorumState> & Pick<TicketsState, "amnesiaUntil"> {
-  const bound = after(now, voteDuration(below))
+  const boundUntil = after(now, voteDuration(below))
   return {
-    tickets: initialTickets(below, bound, now),
+    tickets: initialTickets(below, boundUntil, now),
     sites: initialSites(below.config, below.self.site),
     nextRequest: 0,
     nextWanHeartbeat: now,
     // The node may have voted for any site just before its record was lost (SPEC M9).
-    amnesiaUntil: below.durable.state.forgot === true ? bound : undefined,
+    amnesiaUntil: below.durable.state.forgot === true ? boundUntil : undefined,
   }
 }
 
@@ -30,15 +47,17 @@ export function startTickets(
  */
 export function followTickets({ node, now }: TicketsStep): void {
   const { config, self, tickets, sites } = node
-  const begun = initialTickets(node, after(now, voteDuration(node)), now)
-  node.tickets = new Map([...begun].map(([name, state]) => [name, kept(config, tickets.get(name)) ?? state]))
+  const restored = initialTickets(node, after(now, voteDuration(node)), now)
+  node.tickets = new Map(
+    [...restored].map(([name, state]) => [name, withCurrentVoters(config, tickets.get(name)) ?? state]),
+  )
   node.sites = new Map(
     [...initialSites(config, self.site)].map(([name, site]) => [name, sites.get(name) ?? site]),
   )
 }
 
 /** Drops the votes of voters that no longer exist, for example a removed witness. */
-function kept(config: ClusterConfig, state: TicketState | undefined): TicketState | undefined {
+function withCurrentVoters(config: ClusterConfig, state: TicketState | undefined): TicketState | undefined {
   if (state === undefined) return undefined
   const voters = ticketVoters(config, state.ticket).map((each) =>
     each.kind === "site" ? each.site : witnessVoter,

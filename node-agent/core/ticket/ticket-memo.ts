@@ -1,4 +1,22 @@
-/** The memo of a ticket at the witness, which holds the witness's set reports (SPEC RS25, RS26). */
+/**
+ * The witness's part in remembering which replicas are in sync (SPEC RS25, RS26).
+ *
+ * An "in-sync set" lists the nodes that have every acknowledged write of a service. A node of another site
+ * leaves it only when a majority of the ticket's voters has stored the change, and a new holder of the ticket
+ * asks enough voters to learn of it (`set-reports.ts`). When two sites lose contact, that majority is the
+ * holder and the witness. The witness knows nothing of replicas, so the holder stores the sets in the "memo",
+ * a text that the witness keeps with the ticket's lease. It is written with a claim for the witness's vote,
+ * by compare-and-set on its version, and each reply shows it.
+ *
+ * This file decides what the holder writes, and reads the memo as the witness's set report. Two rules keep
+ * that report true. The memo counts as a report only in the reply that brings the witness's vote, and expires
+ * with that vote. And a service's first set is written only by a holder that is "certain", having learnt that
+ * no newer set exists, so that an empty memo is not filled with a stale set. A write that is missing only
+ * keeps a primary or a promotion waiting.
+ *
+ * A set is valid only if it names the ticket's current voters and descends from the sets that the sites have,
+ * which is its "lineage" (`set-voters.ts`).
+ */
 
 import { parseJson } from "../../../protocol/json.ts"
 import type { Instant, Ticket } from "../../../protocol/units.ts"
@@ -44,6 +62,7 @@ export function noteWitnessReports(node: TicketsState, lease: LeaseSummary, unti
 export function noteTicketMemo(node: TicketsState, lease: LeaseSummary): void {
   const ticket = ticketOf(node, lease)
   if (ticket === undefined || replicatedOn(node, ticket).length === 0) return
+  // The reply is not the one that this node holds to be the latest.
   if (node.witness.watches.get(lease.name)?.lease !== lease) return
   const stale = lease.memo?.isStale && { isStale: lease.memo.isStale }
   const memo =
@@ -62,24 +81,33 @@ export function memoDue(
   now: Instant,
 ): { readonly base: number; readonly text: string } | undefined {
   const { memo } = state
+  // The memo has not been seen, the witness is too old to keep one, or this site does not hold the ticket.
   if (typeof memo !== "object" || !holdsTicket(node, state, now)) return undefined
   const due = replicatedOn(node, state.ticket).flatMap((service) => {
     const { name } = service
     const set = storedSet(node, name)
+    // Only sets that name the voters are stored at the voters.
     if (set === undefined || !isAtVoters(node, set)) return []
+    // The first set of this service.
     if (!memoHasSet(node, state, name)) return isCertain(node, service) ? [set] : []
+    // This node would seal the memo with another key or in another form, so it is written afresh.
     if (memo.isStale && isCertain(node, service)) return [set]
-    // The claim is repeated while writes wait, because the vote that brought the report may have expired.
+    // Otherwise only this holder's own sets are written, if a node is leaving or quorum is forced. The claim
+    // is repeated while the primary waits, because the vote that brought the report may have expired.
     return (set.leaving !== undefined || isForced(node)) && isOfThisGrant(node, state, set) ? [set] : []
   })
   if (due.length === 0) return undefined
+  // A set of another lineage is dropped, or its number could outrank the one that replaces it.
   const kept = memo.sets.filter(
     (set) => isOfLineage(node, set) || !due.some(({ service }) => service === set.service),
   )
   return { base: memo.version, text: asciiJson(withSets(kept, due)) }
 }
 
-/** Whether the holder wakes the witness's vote: to write the memo, or for a report that a site lacks. */
+/**
+ * Whether the holder claims the witness's vote although the sites' votes may be enough: to write the memo, or
+ * because it needs the witness's report in place of a site's that is not valid.
+ */
 export function needsMemo(node: TicketsState, state: TicketState, now: Instant): boolean {
   if (memoDue(node, state, now) !== undefined) return true
   return (

@@ -1,10 +1,20 @@
 /**
- * Numbers and orders the votes of a site for a ticket (SPEC M5).
+ * Numbers the votes that a site gives for a ticket, so that its nodes agree which one is the latest
+ * (SPEC M5).
  *
- * A view may break after it has ordered a vote that only one member has stored. When that member returns, its
- * vote must lose against those of later views, which never knew it. Quorate views are ordered by quorum epoch
- * and ring sequence, so these are the leading parts of a vote's number. An old cluster outgrows their bits.
- * Its votes then name their view, and the views are compared before the numbers.
+ * A site's vote binds it to one claimant of the ticket at a time, and every member stores it. When rings
+ * merge, their members may bring different votes, and the latest one wins. A plain counter would not do. A
+ * membership (`view`) may break after it has ordered a vote that only one member has stored, and that was
+ * never announced. When that member returns, its vote must lose against those of later memberships, which
+ * never knew it. Otherwise the site would forget a vote that a holder still counts on.
+ *
+ * Memberships with quorum are ordered by their quorum epoch, which rises when the witness lends its vote to a
+ * new one (stored as `voiceEpoch`), and then by their ring sequence. So these two are the leading parts of a
+ * vote's number, and a counter is the last. An old cluster outgrows their bits. Its votes then name their
+ * membership explicitly, and the memberships are compared before the numbers.
+ *
+ * `pledge` is the stored name of a site's vote, and `ordering` is a vote that is still on its way round the
+ * ring. A vote's "place" is its number together with its membership, if it names one.
  */
 
 import type { VoteOrder, VoteView } from "../step/durable.ts"
@@ -48,16 +58,19 @@ export function orderFor(
   request: VoteRequest,
 ): VoteOrder {
   const { ordering } = state
+  // The request repeats the one whose vote is under way.
   if (ordering?.epoch === request.epoch) return orderOf(ordering)
+  // A request for another epoch follows the vote that is under way.
   if (ordering !== undefined) return newOrder(node, state, ordering.number + 1)
   const isRenewal = bound?.epoch === request.epoch && bound.number === state.pledgeNumber
+  // A renewal of the latest vote. With the same place, it needs no write to disk.
   if (isRenewal && isUncontested(node, bound)) return orderOf(bound)
   return newOrder(node, state, Math.max(state.pledgeNumber + 1, firstNumber(viewOf(node))))
 }
 
 /**
- * Whether the vote lasted until all earlier views had lost quorum. Otherwise it may have expired at one of
- * their coordinators, and an absent node may have stored the vote that followed it (SPEC M5).
+ * Whether the vote lasted until all earlier memberships had lost quorum. Otherwise it may have expired at one
+ * of their coordinators, and an absent node may have stored the vote that followed it (SPEC M5.5).
  */
 function isUncontested({ view }: TicketsState, { uncontestedUntil }: SiteVote): boolean {
   if (view === undefined || uncontestedUntil === undefined) return false
@@ -69,7 +82,7 @@ function newOrder(node: TicketsState, state: TicketState, number: number): VoteO
   const stored = node.durable.state.pledges.find(({ ticket }) => ticket === state.ticket)
   const last = state.ordering ?? state.pledge ?? stored
   if (showsView(number, view, state.pledgeNumber, last)) return { number }
-  // After lost records, a view may be lower than an earlier one (SPEC V12).
+  // After nodes have lost their state files, a membership may rank below an earlier one (SPEC V12).
   return { number, view: last?.view !== undefined && compareViews(last.view, view) > 0 ? last.view : view }
 }
 
@@ -79,9 +92,12 @@ function newOrder(node: TicketsState, state: TicketState, number: number): VoteO
  */
 function showsView(number: number, view: VoteView, highest: number, last: VoteOrder | undefined): boolean {
   const [quorumEpoch, sequence] = view
+  // The membership does not fit into the bits.
   if (quorumEpoch >= quorumEpochs - 1 || sequence >= ringSequences - 1) return false
   const first = firstNumber(view)
+  // Its first vote: earlier memberships must not have counted close to this number.
   if (number === first) return highest < first - margin
+  // A further vote: it must follow a plain number of this membership, and stay clear of the next one's.
   const followsOwnVote = last !== undefined && last.view === undefined && last.number >= first
   return followsOwnVote && number < first + margin
 }

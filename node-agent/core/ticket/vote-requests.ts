@@ -1,3 +1,23 @@
+/**
+ * The voter's side of a ticket: whether this site gives its vote to a site that asks, itself included
+ * (SPEC M2 to M6, M9).
+ *
+ * A site holds a ticket while a majority of the voters (the ticket's sites and the witness) votes for it. Any
+ * two majorities share a voter, so there is at most one holder if every voter keeps three rules:
+ * - It votes for no other site until its last vote has expired or was released.
+ * - It stays bound for at least as long as the claimant counts the vote.
+ * - Apart from renewals, it votes only for an epoch above all that it has voted for, as with Raft's terms. So
+ *   an epoch has at most one holder, and can serve as a fencing token.
+ *
+ * A site has many nodes but one vote. So only the coordinator (Pacemaker's DC) of a membership with quorum
+ * decides, and it does not grant the vote here. It sends the vote round the ring in total order (`order`),
+ * and the answer goes out when every member has stored it (`site-vote.ts`). Refusing or not answering is
+ * always safe, because the claimant just asks again.
+ *
+ * Names that are stored or sent: `pledge` is a site's vote, `mandateTtl` its duration, and `voice` the quorum
+ * that the witness lends to half of a site. A `view` is a membership.
+ */
+
 import { type Instant, millis, type NodeId } from "../../../protocol/units.ts"
 import { sendSiteMessage } from "../link/site-messages.ts"
 import { hasQuorum, layoutsOf, siteStanding } from "../quorum/rights.ts"
@@ -16,9 +36,12 @@ import { orderFor } from "./vote-numbers.ts"
 export function answerVoteRequest(step: TicketsStep, from: NodeId, request: VoteRequest): void {
   const { node, now } = step
   const state = node.tickets.get(request.ticket)
+  // The ticket is unknown, or this node does not speak for its site.
   if (state === undefined || !hasQuorum(node, now) || node.view?.coordinator !== node.self.id) return
+  // The members are about to receive an earlier membership's state, quorum or a new coordinator.
   if (isHeldUp(node.view)) return
-  // A new vote names the site's orders, so it waits for those of the members (SPEC OR4).
+  // A vote tells a new holder of the operator's standing orders, such as a stopped service. So it waits until
+  // the coordinator has collected those of all members (SPEC OR4).
   if (from !== node.self.id && awaitsOrders(node) && boundTo(state, now)?.site !== request.site) return
   const refusal = refusalOf(step, state, request)
   if (refusal !== undefined) {
@@ -33,23 +56,27 @@ export function answerVoteRequest(step: TicketsStep, from: NodeId, request: Vote
     return
   }
   const place = orderFor(node, state, boundTo(state, now), request)
-  const { ticket, site, epoch: at, id } = request
-  updateTicket(node, ticket, () => ({ ordering: { site, epoch: at, ...place } }))
-  order(step, { kind: "pledge", ticket, site, ...place, epoch: at, request: { node: from, id } })
+  const { ticket, site, epoch: voteEpoch, id } = request
+  updateTicket(node, ticket, () => ({ ordering: { site, epoch: voteEpoch, ...place } }))
+  order(step, { kind: "pledge", ticket, site, ...place, epoch: voteEpoch, request: { node: from, id } })
 }
 
+/** Why the site must not vote as requested; undefined if it may. */
 function refusalOf(step: TicketsStep, state: TicketState, request: VoteRequest): string | undefined {
   const { node, now } = step
   const bound = boundTo(state, now)
   if (differs(node, request)) return "configuration-differs"
   if (isCountedLonger(node, request)) return "counted-longer"
+  // The site has voted for another one, or such a vote is on its way round the ring.
   if (bound !== undefined && bound.site !== request.site) return "pledged-to-other"
   if (state.ordering !== undefined && state.ordering.site !== request.site) return "pledging-to-other"
+  // The site may have given a vote that it no longer remembers.
   if (!mayVote(node, now)) return "amnesia"
-  // If several sites claim at once, the other voters choose one, and this site can then vote for it.
+  // This site claims the ticket itself. It votes for itself last, so if the other voters choose the rival, it
+  // can still vote for the rival once its own claim has ended.
   if (state.claimingSince !== undefined && request.site !== node.self.site) return "claims-itself"
-  // A vote that is being ordered is treated as given. A returning member may bring an old vote of the site,
-  // which binds the site but is not renewed.
+  // The epoch has to rise, except in a renewal of the site's highest vote. A vote that is being ordered
+  // counts as given. A returning member may bring an older vote, which binds the site but is not renewed.
   const { pledge, ordering, knownEpoch } = state
   const highest = Math.max(knownEpoch, ordering?.epoch ?? 0)
   const isRenewal = [pledge, ordering].some(
@@ -59,8 +86,9 @@ function refusalOf(step: TicketsStep, state: TicketState, request: VoteRequest):
 }
 
 /**
- * Each site derives votes and durations from its own configuration. After a live change at either site, both
- * need the same one, whether a ring ordered it or, after a lost record, it came from a file (SPEC LC7).
+ * Whether the two sites might count different voters or durations, because each derives them from its own
+ * configuration. After a live change at either site, both need the same one (SPEC LC7). A request has the
+ * checksum in `configuration` if a ring agreed on it in a live change (`confirmed`), and otherwise in `file`.
  */
 function differs(
   node: TicketsState,
@@ -69,6 +97,7 @@ function differs(
   const { checksum, confirmed } = markOf(node)
   // The claimant's file places this node in another site, so the vote would be counted for that site.
   if (voter !== node.self.site) return true
+  // The site asks itself, or both use plain files. Those may differ while they are edited one after another.
   if (site === node.self.site || (!confirmed && configuration === undefined)) return false
   return (configuration ?? file) !== checksum
 }
@@ -77,9 +106,9 @@ function differs(
 const oldTtl = millis(10_000)
 
 /**
- * A claimant with another file or other defaults may rely on the vote for longer than it binds this site, and
- * then gets no vote. No other voter would prevent a second holder, because the witness's vote may be idle
- * (SPEC M2, M12).
+ * Whether a claimant with another file or other defaults would rely on the vote for longer than it binds this
+ * site. No other voter would prevent a second holder then, because the witness's vote is idle, and free for
+ * any site, while the holder has a majority of sites (SPEC M2, M12).
  */
 function isCountedLonger(
   node: TicketsState,
@@ -89,10 +118,15 @@ function isCountedLonger(
   return ttl > node.config.timings.mandateTtl
 }
 
-/** Members that lost their record are left out here: the view needs quorum without them (SPEC M9). */
+/**
+ * Whether the site remembers its votes. A member that lost its state file has "amnesia" until any vote that
+ * it may have stored has expired. The membership must have quorum without such members, so that it includes
+ * one that stored the last vote, or has read that vote at the witness (SPEC M9).
+ */
 export function mayVote(node: TicketsState, now: Instant): boolean {
   const { view } = node
   if (view === undefined) return false
+  // An operator has forced quorum, and answers for the absent nodes.
   if (view.isForced === true) return true
   const remembering = view.voters.filter((member) => (view.amnesia.get(member) ?? now) <= now)
   const standing = siteStanding(layoutsOf(node, view), remembering)

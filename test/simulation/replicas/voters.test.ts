@@ -37,7 +37,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
   [
     "[RS26] a confirmation from a site without a set is ignored",
     "forgetful-site",
-    [patch(`${ticket}/announcements.ts`, "counts: isAtVoters(node, set) }", "counts: true }")],
+    [patch(`${ticket}/announcements.ts`, "counts: isAtVoters(node, set),", "counts: true,")],
   ],
   [
     "[RS26] a site without a set stores one only from a holder that is certain",
@@ -90,7 +90,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
   [
     "[RS29] after a set without voters, the other sites are asked",
     "older-holder-lost",
-    [patch(`${ticket}/set-reports.ts`, "return mayKnowMore && through < before", "return false")],
+    [patch(`${ticket}/set-reports.ts`, "return mayKnowMore && through < previousEpoch", "return false")],
   ],
   [
     "[RS29] a claim of an older agent empties the memo",

@@ -1,4 +1,21 @@
-/** The other sites (SPEC M8): heartbeats, requests for votes and their answers, released tickets. */
+/**
+ * Handles what other sites send over the WAN: heartbeats, answers to requests for votes, and releases of
+ * tickets (SPEC M8).
+ *
+ * Sites share no ring. Each site's coordinator (Pacemaker's DC) sends to all nodes of the others, and any
+ * message may be lost or late. A site holds a ticket while a majority of the voters votes for it at one
+ * epoch, which is like a Raft term. The three kinds of message carry different weight:
+ * - Heartbeats, and the silence when they stay away, only tell a site when a claim is worth trying. Silence
+ *   never frees a vote, so a wrong suspicion makes no second holder.
+ * - A granted vote is timed from when its request was first sent, so a late answer gives no extra time.
+ * - A release frees this site's vote early. The holder sends it only after all its members have stopped
+ *   counting the votes, and it names the epoch, so a late one cannot free a newer vote. If it is lost, the
+ *   vote expires as usual.
+ *
+ * Names that are stored or sent: `pledge` is a site's vote, `unpledge` frees it, and `mandate` is a ticket. A
+ * `view` is a membership, and `order` sends a message to all its members in the ring's total order.
+ */
+
 import {
   after,
   earlier,
@@ -22,6 +39,7 @@ import { boundTo, updateTicket } from "../site-vote.ts"
 import type { RemoteSite, TicketsState, TicketsStep } from "../state.ts"
 import { countVote, holdsTicket } from "../votes.ts"
 
+/** Any frame from a node of another site shows that the site is reachable. */
 export function noteSite(step: TicketsStep, from: NodeId): void {
   const { node, now } = step
   const peer = node.peers.get(from)
@@ -33,6 +51,7 @@ export function noteSite(step: TicketsStep, from: NodeId): void {
   node.sites = withEntry(node.sites, site.site, { ...site, ...since, heard: now, silent: false })
 }
 
+/** Reads from a heartbeat which site the sender has voted for, for each ticket, and for how much longer. */
 export function boundElsewhere(
   { node, now }: TicketsStep,
   { bound = [], tickets: reported }: SiteMessage & { readonly kind: "heartbeat" },
@@ -67,6 +86,7 @@ export function boundHere({ node, now }: TicketsStep): readonly (readonly [numbe
  */
 export function onAnswer(step: TicketsStep, message: SiteMessage & { readonly kind: "pledge-answer" }): void {
   const { node, now } = step
+  // The voter knows that the previous epoch was released with all services stopped, which spares the fencing.
   if (message.followsRelease === true)
     updateTicket(node, message.ticket, ({ releasedEpoch }) => ({
       releasedEpoch: epoch(Math.max(releasedEpoch, message.epoch - 1)),
@@ -74,10 +94,12 @@ export function onAnswer(step: TicketsStep, message: SiteMessage & { readonly ki
   if (message.granted) return countVote(step, message.ticket, message.id, message.epoch)
   log(step, "debug", "pledge-refused", { ticket: message.ticket, reason: message.reason })
   const state = node.tickets.get(message.ticket)
+  // A holder has its majority without this voter, and keeps its epoch. Under a forced quorum it has only its
+  // own vote, and does claim again above the voter's epoch (SPEC FQ3).
   if (state === undefined || (holdsTicket(node, state, now) && !isForced(node))) return
   updateTicket(node, message.ticket, () => ({
     heardEpoch: epoch(Math.max(state.heardEpoch, message.known)),
-    // The refusal belongs to this claim, not to an earlier one that was answered late.
+    // Start again at a higher epoch, unless this is a late refusal of an earlier claim.
     ...(message.reason === "epoch-too-low" && message.epoch === state.epoch
       ? { epoch: epoch(0), nextClaim: now }
       : {}),
@@ -93,21 +115,22 @@ export function onReleased(
   message: SiteMessage & { readonly kind: "mandate-released" },
 ): void {
   const { node, now } = step
-  const { ticket, site, epoch: at, stopped, next } = message
+  const { ticket, site, epoch: endedEpoch, stopped, next } = message
   forgetBound(node, ticket, site)
   if (next === node.self.site)
     updateTicket(node, ticket, () => ({ otherSeen: undefined, holdOff: undefined, nextClaim: now }))
+  // The vote belongs to the whole site, so the coordinator frees it through the ring, once for each release.
   if (node.view?.coordinator !== node.self.id || !hasQuorum(node, now)) return
-  if (beginAct(node, `unpledge:${ticket}:${at}`))
-    order(step, { kind: "unpledge", ticket, site, epoch: at, stopped, next: undefined })
+  if (beginAct(node, `unpledge:${ticket}:${endedEpoch}`))
+    order(step, { kind: "unpledge", ticket, site, epoch: endedEpoch, stopped, next: undefined })
 }
 
 /** Votes that were bound to a site that gave up are free, whatever the last heartbeats said. */
 function forgetBound(node: TicketsState, ticket: Ticket, to: SiteId): void {
-  for (const each of node.sites.values()) {
-    if (each.bound.get(ticket)?.site !== to) continue
-    const bound = new Map([...each.bound].filter(([name]) => name !== ticket))
-    node.sites = withEntry(node.sites, each.site, { ...each, bound })
+  for (const other of node.sites.values()) {
+    if (other.bound.get(ticket)?.site !== to) continue
+    const bound = new Map([...other.bound].filter(([name]) => name !== ticket))
+    node.sites = withEntry(node.sites, other.site, { ...other, bound })
   }
 }
 
@@ -115,6 +138,7 @@ export function isCoordinator(node: TicketsState): boolean {
   return node.membership.kind === "operational" && node.view?.coordinator === node.self.id
 }
 
+/** When the next heartbeat is due, or a site will have been quiet for long enough to note it. */
 export function nextSiteWork(node: TicketsState): Instant | undefined {
   if (node.sites.size === 0) return undefined
   let next = isCoordinator(node) ? node.nextWanHeartbeat : undefined
@@ -127,10 +151,15 @@ export function nextSiteWork(node: TicketsState): Instant | undefined {
 /** A shorter silence raises no event, because events from both sites page as a cut WAN at once. */
 const reportedSilenceMin = millis(1_500)
 
+/**
+ * A site is "silent" after `wan_silent_ms` without a frame, and "unreachable" once that is worth an event.
+ */
 export function noteSilentSites(step: TicketsStep): void {
   const { node, now } = step
   for (const { site, heard, silent, isUnreachable } of node.sites.values()) {
+    // It was never heard, or is known to be unreachable.
     if (heard === undefined || isUnreachable === true) continue
+    // It was heard recently.
     if (!silent && elapsed(heard, now) <= node.config.timings.wanSilent) continue
     const isLasting = elapsed(heard, now) > reportedSilenceMin
     if (!silent || isLasting) updateSite(node, site, { silent: true, isUnreachable: isLasting })

@@ -1,4 +1,14 @@
-/** What the heartbeats of other sites say about taking services over (SPEC S31). */
+/**
+ * What other sites say about whether they could take services over (SPEC S31).
+ *
+ * Each site works out where it would run each service if it got the ticket (the right to run them, as in
+ * Booth), and sends the result with its heartbeats. Operators thus see a broken standby before they need it.
+ * The reports also steer tickets: a site that could run nothing lets the others claim first.
+ *
+ * They are advice, and give no right. A ticket still needs a majority of votes, so a wrong report can delay a
+ * takeover or send the ticket to a site that cannot use it, but makes no second holder. A report is used only
+ * while its site is heard, and a missing one means "unknown", never "ready".
+ */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { SiteId, Ticket } from "../../../../protocol/units.ts"
@@ -8,7 +18,10 @@ import { markOf } from "../../ring/marks.ts"
 import { isHeard, siteOf } from "../in-sync-sites.ts"
 import type { TicketsState } from "../state.ts"
 
-/** Positions in another configuration may mean other services, so only the witness is taken from it. */
+/**
+ * Reads the report in a heartbeat. It names services by their positions in the configuration. In another
+ * configuration those may mean other services, so that part is then ignored.
+ */
 export function standbyIn(
   node: TicketsState,
   { standby, checksum }: SiteMessage & { readonly kind: "heartbeat" },
@@ -36,10 +49,12 @@ export function takeoverAt(node: TicketsState, { name, nodes }: ServiceConfig, s
   return reportOf(node, site)?.services.get(name) ?? { readiness: "unknown", reason }
 }
 
+/** A node of that site that cannot write its state file, and so holds up the site's decisions. */
 export function unableToStoreAt(node: TicketsState, site: SiteId): string | undefined {
   return reportOf(node, site)?.cannotStore
 }
 
+/** Whether that site reaches the witness, whose vote it may need to take over. */
 export function witnessPathAt(node: TicketsState, site: SiteId): WitnessPath {
   const reason = `site ${site} has not confirmed that it reaches the witness`
   return reportOf(node, site)?.witness ?? { state: "unknown", reason }

@@ -1,4 +1,19 @@
-/** Who holds a ticket, as far as this node knows. For operators only. */
+/**
+ * Who holds a ticket, as far as this node knows.
+ *
+ * A ticket is the right of one site to run some services, as in Booth. A node knows for certain only whether
+ * its own site holds it, because it counts those votes itself. For another holder it takes the best evidence
+ * that it has: that site's heartbeats, then the site that its own site has voted for, then the last holder
+ * that the witness (Booth's arbitrator) names.
+ *
+ * All of these can be out of date. They are shown to operators, and serve as a precaution against a forced
+ * quorum, which is refused while a holder is heard. No site gets a ticket from them: that takes votes
+ * (`../votes.ts`).
+ *
+ * Names that are stored or sent: `pledge` is this site's vote, `mandateTtl` the TTL of a site's vote, and
+ * `voiceTtl` that of the witness's.
+ */
+
 import {
   elapsed,
   type Instant,
@@ -30,20 +45,19 @@ export interface TicketStatus {
 
 export function ticketStatus(node: TicketsState, state: TicketState, now: Instant): TicketStatus {
   const held = holdsTicket(node, state, now)
-  const lease = node.witness.watches.get(ticketLease(state.ticket))?.lease?.holder
-  const pledged = state.pledge !== undefined && state.pledge.until > now ? state.pledge.site : undefined
+  const atWitness = node.witness.watches.get(ticketLease(state.ticket))?.lease?.holder
+  const lastAtWitness = atWitness?.kind === "site" ? atWitness.site : undefined
+  const votedFor = state.pledge !== undefined && state.pledge.until > now ? state.pledge.site : undefined
   return {
     ticket: state.ticket,
     held,
-    holder: held
-      ? node.self.site
-      : (holderHeard(node, state) ?? pledged ?? (lease?.kind === "site" ? lease.site : undefined)),
+    holder: held ? node.self.site : (holderHeard(node, state) ?? votedFor ?? lastAtWitness),
     holder_heard: holderHeard(node, state) !== undefined,
     ...(!held && isVacant(node, state, now) && { vacant: true }),
     epoch: held ? state.epoch : state.heardEpoch,
     remaining_ms: held ? remaining(now, ticketUntil(node, state)) : undefined,
     ...(held && votesStatus(node, state, now)),
-    pledged_to: pledged,
+    pledged_to: votedFor,
   }
 }
 
@@ -53,13 +67,14 @@ export function holderHeard({ sites }: TicketsState, { ticket }: TicketState): S
 }
 
 /**
- * The witness names the last holder until another site claims, and a site without the data never does. So
- * only renewals show that a silent holder is alive. Members that do not post see them on the token.
+ * Whether no other site seems to hold the ticket. The witness names the last holder until another site
+ * claims, and a site without the data never does. So only renewals show that a silent holder is alive.
+ * Members that do not talk to the witness see them on the token.
  */
 function isVacant(node: TicketsState, state: TicketState, now: Instant): boolean {
   const { mandateTtl, voiceTtl, wanSilent } = node.config.timings
   if (holderHeard(node, state) !== undefined) return false
-  // A holder that was cut off needs this long to wake the witness's vote, and this site to see that.
+  // A holder that was cut off needs this long to turn to the witness for its vote, and this site to see that.
   if (state.otherSeen !== undefined && elapsed(state.otherSeen, now) < mandateTtl + wanSilent) return false
   const watch = node.witness.watches.get(ticketLease(state.ticket))
   return watch === undefined || elapsed(watch.since, now) > (watch.lease?.ttl ?? voiceTtl)
