@@ -27,7 +27,7 @@ import { Instance } from "./instance.ts"
 import { PostgresqlOperations } from "./operations/operations.ts"
 import { markableOf } from "./primary/markable.ts"
 import { isReplica, promote } from "./primary/promotion.ts"
-import { endInOrder } from "./primary/shutdown.ts"
+import { shutDownCleanly } from "./primary/shutdown.ts"
 import { RoleCheck } from "./role-check.ts"
 import { hungDisk } from "./server.ts"
 import { ifNotAccepting, type Rows } from "./session.ts"
@@ -298,7 +298,7 @@ export class PostgresqlReplica implements ReplicaResource {
     const time = this.#instance.options.config.stopTimeout
     const reason = `the shutdown took longer than ${time} ms (stop_timeout_ms)`
     const limit = { time, reason, late: () => this.#instance.close() }
-    return limited(limit, signal, (own) => endInOrder(this.#instance, own))
+    return limited(limit, signal, (own) => shutDownCleanly(this.#instance, own))
   }
 
   async obstacle(): Promise<Obstacle | undefined> {

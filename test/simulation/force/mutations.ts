@@ -90,7 +90,7 @@ export const forceMutations: readonly Mutation[] = [
   without(
     "force-promotes",
     "[FQ10] a force promotes no replica",
-    ["service/replicas/candidates.ts", "if (isUnproven(node, situation))", "if (false)"],
+    ["service/replicas/candidates.ts", "if (needsAcceptedLoss(node, situation))", "if (false)"],
     { shape: "pair", reach: "all", isBehind: true, database: "waits" },
   ),
 ]

@@ -76,7 +76,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
     "accepted-unheard",
     [
       patch(
-        "node-agent/core/service/replicas/keep.ts",
+        "node-agent/core/service/replicas/next-set.ts",
         "? awaitedIn(set) : service.nodes",
         "? awaitedIn(set) : awaitedIn(set)",
       ),
@@ -102,7 +102,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
     "older-site",
     [
       patch(
-        "node-agent/core/service/replicas/keep.ts",
+        "node-agent/core/service/replicas/join-and-leave.ts",
         "waitsForOtherSite || !hasOlderVoter(node, service)",
         "true",
       ),

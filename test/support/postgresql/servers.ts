@@ -26,7 +26,7 @@ const owner = ownerOf("/")
 
 /** A patch for tests that wait for a replica to join the in-sync set. Simulations show that this takes 5 s otherwise (SPEC RS10). */
 export const joinsSoon = {
-  file: "node-agent/core/service/replicas/keep.ts",
+  file: "node-agent/core/service/replicas/join-and-leave.ts",
   find: "const steadyFor = millis(5_000)",
   replace: "const steadyFor = millis(1_000)",
 }

@@ -12,7 +12,7 @@ import { ringVersion } from "../../ring/token.ts"
 import { countingChanges, type Derivation, memoized } from "../../step/derived.ts"
 import { timedMoves } from "../../ticket/moving.ts"
 import { awaitedCompanions } from "../clones.ts"
-import { lastingOfReplicas } from "../replicas/keep.ts"
+import { timedConditionsOfReplicas } from "../replicas/next-set.ts"
 import { preparations } from "../replicas/preparation.ts"
 import { lastedAt, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
@@ -106,7 +106,7 @@ const lasting: Derivation<ServiceState, readonly TimedCondition[]> = {
       ...agingFailures(node),
       ...pendingMoves(node, now),
       ...condemnedFor(node, now),
-      ...lastingOfReplicas(node),
+      ...timedConditionsOfReplicas(node),
       ...preparations(node),
       ...timedMoves(node),
       ...awaitedCompanions(node),

@@ -17,8 +17,8 @@ import {
 } from "../../step/replica.ts"
 import { newestSet } from "../../ticket/in-sync-sites.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
+import { forkOf, positionText } from "./data-checks.ts"
 import { highestMark, ownMark } from "./marks.ts"
-import { forkOf, positionText } from "./proof.ts"
 import type { Inspection } from "./state.ts"
 
 /** Time in ms between requests for a position that may still change. */
@@ -38,7 +38,7 @@ export function inspect(
     : before
   // Without marks there is nothing to compare with, and the question disconnects DRBD.
   if (current.answeredAt === undefined || !node.highWater.has(service.name)) return current
-  const mayChange = current.isBehind || verdictOn(node, service, current).kind === "held"
+  const mayChange = current.isBehind || inspectionResult(node, service, current).kind === "held"
   const isDue = mayChange && elapsed(current.answeredAt, now) >= positionInterval
   if (current.position !== undefined && !isDue) return current
   const order = { kind: "tell-position", set: questionFor(epoch) } as const
@@ -61,7 +61,7 @@ export function withPosition(
   const mark = isAsked ? before.mark : markUpTo(node, service, before.epoch)
   const isBehind = mark !== undefined && !reaches(position, mark)
   // A rewind in progress must not change the order that it carries out.
-  const isSettled = isAsked && isBehind && verdictOn(node, service, before).kind === "replaceable"
+  const isSettled = isAsked && isBehind && inspectionResult(node, service, before).kind === "replaceable"
   return { ...before, mark, position: isSettled ? before.position : position, isBehind, answeredAt: now }
 }
 
@@ -77,7 +77,7 @@ export type InspectionResult =
   | { readonly kind: "replaceable"; readonly keep: Keep }
 
 /** What may become of the replica's data if it cannot follow the primary. */
-export function verdictOn(
+export function inspectionResult(
   node: ServiceState,
   service: ServiceConfig,
   inspection: Inspection,
@@ -109,7 +109,7 @@ export function noteAfter(
 ): InstanceNote | undefined {
   const { node } = step
   const { id, name } = node.self
-  const verdict = inspection && verdictOn(node, service, inspection)
+  const verdict = inspection && inspectionResult(node, service, inspection)
   const isInSync = newestSet(node, service)?.nodes.includes(id) === true
   const wasHeld = before?.topic === writesMissing
   if (wasHeld && verdict?.kind !== "replaceable" && (verdict !== undefined || !isInSync)) return before

@@ -22,7 +22,7 @@ import { witnessVoter } from "../../ticket/votes.ts"
 import { mayBeAwake } from "../../ticket/waking.ts"
 import { siteTakeoverOf } from "../grade.ts"
 import type { ServiceState } from "../state.ts"
-import { failoverHindrance } from "./notes.ts"
+import { failoverHindrance } from "./instance-notes.ts"
 import { notInSync, readinessAt, readinessHere, silenceOf, sitesOfTicket } from "./readiness.ts"
 
 export type SiteLoss = {

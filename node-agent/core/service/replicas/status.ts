@@ -14,10 +14,10 @@ import { unheardSites } from "../../ticket/set-reports.ts"
 import { isAtVoters, silentVoters } from "../../ticket/set-voters.ts"
 import type { DataFlaw } from "../coordinator/reasons.ts"
 import type { ServiceState } from "../state.ts"
-import { dataOn, isUnproven, positionOf } from "./candidates.ts"
+import { dataOn, needsAcceptedLoss, positionOf } from "./candidates.ts"
+import { flawOf, positionText, sourceOf } from "./data-checks.ts"
+import { notesOn } from "./instance-notes.ts"
 import { highestMark } from "./marks.ts"
-import { notesOn } from "./notes.ts"
-import { flawOf, positionText, sourceOf } from "./proof.ts"
 import { isEmpty, isOfOtherData } from "./set-scope.ts"
 import { missingReplicas, primaryHere, reportedBy } from "./sets.ts"
 import { type SiteLoss, siteLossOf } from "./site-loss.ts"
@@ -157,7 +157,7 @@ function isOfUndoneForce(mark: HighWaterMark, set: InSyncSet | undefined): boole
 
 /** Under a forced quorum, absent nodes may know a newer set and later marks (SPEC FQ10). */
 function isSetInDoubt(node: ServiceState, service: ServiceConfig, record: ServiceRecord): boolean {
-  return node.view !== undefined && isUnproven(node, { service, record, view: node.view })
+  return node.view !== undefined && needsAcceptedLoss(node, { service, record, view: node.view })
 }
 
 function dataOf(

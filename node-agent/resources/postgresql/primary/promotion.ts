@@ -20,7 +20,7 @@ import { noteEpoch } from "../standby/timelines.ts"
 import type { Lineage } from "../standby/wal.ts"
 import { until } from "../until.ts"
 import { endRecovery } from "./recovery-end.ts"
-import { haveAll, hold } from "./waiting.ts"
+import { hold, untilStandbysHaveAll } from "./waiting.ts"
 
 /** `reported`: the offset because of which the cluster chose this node, or 0. */
 export async function promote(
@@ -77,7 +77,7 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
   const text = `it opens once its in-sync standbys confirm its first write, and has waited ${startTimeout} ms`
   const timer = setTimeout(() => instance.notes.set("opening", { effect: "fault", text }), startTimeout)
   try {
-    await haveAll(instance, signal)
+    await untilStandbysHaveAll(instance, signal)
     const { waitsFor } = instance.settings()
     instance.change({ phase: "open", source: "", complete: waitsFor })
     if (waitsFor.includes(missing)) await write.withdraw()

@@ -23,7 +23,7 @@ const confirmTimeout = 3_000
 const othersTimeout = 200
 
 /** Succeeds if the server has written its shutdown checkpoint and exited. */
-export async function endInOrder(instance: Instance, signal: AbortSignal): Promise<void> {
+export async function shutDownCleanly(instance: Instance, signal: AbortSignal): Promise<void> {
   const { waitsFor } = instance.settings()
   const senders = await instance.query("SELECT pid, application_name FROM pg_stat_replication")
   const others = senders.filter(([, name = ""]) => !waitsFor.includes(name))

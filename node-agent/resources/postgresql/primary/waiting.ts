@@ -36,7 +36,7 @@ export async function waitFor(
     // No commit is acknowledged from now on, so standbys that had every acknowledged write still do.
     instance.change({ waitsFor: replicas, phase: "open" })
     const write = await hold(instance, probe, signal)
-    await haveAll(instance, signal)
+    await untilStandbysHaveAll(instance, signal)
     return await write.withdraw()
   }
   // A call that was cancelled may have named a standby without observing the effect.
@@ -144,7 +144,7 @@ export class Write {
  * Waits until all synchronous standbys have flushed the WAL up to the current insert LSN. The list of
  * standbys may change meanwhile, because one of them may fail.
  */
-export async function haveAll(instance: Instance, signal: AbortSignal): Promise<void> {
+export async function untilStandbysHaveAll(instance: Instance, signal: AbortSignal): Promise<void> {
   const [[position = ""] = []] = await instance.query("SELECT pg_current_wal_insert_lsn()")
   await until(signal, async () => {
     const rows = await instance.query(
