@@ -1,4 +1,18 @@
-/** An operator accepts that acknowledged writes are lost, because no in-sync node comes back (SPEC RS17). */
+/**
+ * Checks the command `service accept-loss` (SPEC RS17).
+ *
+ * Only nodes of the *in-sync set*, which have every acknowledged write, are promoted. If none of them comes
+ * back, the service stays down. With this command an operator names a node whose data counts from now on, and
+ * gives up the writes that it lacks. `next-set.ts` then reduces the set to that node.
+ *
+ * The loss is deliberate, so this file only keeps it from being larger than the operator meant. It refuses
+ * while the service has a primary here or may have one at another site, and creates no empty database
+ * unasked. It also binds the command to the number of the current set. If that set changes first, for example
+ * because an in-sync node has returned and was promoted, the command has no effect.
+ *
+ * `service remove` uses the same command with `ifComplete`, to reduce the set to the last primary. It is then
+ * refused unless that node's data is complete (SPEC RS34).
+ */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
@@ -37,6 +51,7 @@ export function lossNow(
   if (siteOf(node, command.node) !== node.self.site)
     return refused("unable", "that node is at another site: run the command there")
   const isLostThere = ifComplete !== true && sitesReporting(node, service, "lostFor").length > 0
+  // Another site may hold the ticket, and has not reported that it has lost the data too.
   if (ticket !== undefined && isWithoutTicket(node, service) && !isLostThere && !isInReach(step, ticket))
     return refused(
       "unable",
@@ -45,16 +60,18 @@ export function lossNow(
   const { view } = node
   const name = nameOf(node, command.node)
   const inSync = newestSet(node, service)?.nodes ?? []
-  const better = inSync.find((id) => view?.members.includes(id))
-  if (view?.isForced === true && better !== undefined && !inSync.includes(command.node))
+  const inSyncMember = inSync.find((id) => view?.members.includes(id))
+  // A forced quorum needs this command even for an in-sync node. It must not pick a stale one by mistake.
+  if (view?.isForced === true && inSyncMember !== undefined && !inSync.includes(command.node))
     return refused(
       "unable",
-      `${nameOf(node, better)} was in sync after ${name} had dropped out; choose that node, or stop its agent first`,
+      `${nameOf(node, inSyncMember)} was in sync after ${name} had dropped out; choose that node, or stop its agent first`,
     )
   const position = view && record && positionOf(node, { service, record, view }, command.node)
   // A disk is never created empty. An operator may have declared it up to date since it gave its position.
   const [first] = service.resources
   const isDisk = first !== undefined && kindNamedBy(first, node.kinds)?.replicas?.isDisk(first) === true
+  // `--create` must match the facts: an empty directory is more often an unmounted disk than an intention.
   if (position !== undefined && !isDisk && ifComplete !== true && isEmpty(position) !== (create === true))
     return refused(
       "unable",
@@ -67,6 +84,7 @@ export function lossNow(
     if (data === "lost") return refused("unable", `the data on ${name} lacks writes that it had before`)
     if (data === "unknown") return refused("busy", `${name} has not reported the state of its data`)
   }
+  // Older agents do not know these fields.
   const isFinal = ifComplete === true && ringVersion(node) >= scopesSets
   const consent = create === true && ringVersion(node) >= sharesMarks && { create }
   return {

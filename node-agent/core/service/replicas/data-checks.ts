@@ -1,4 +1,22 @@
-/** Whether a copy of the data has every write that is known to be acknowledged (SPEC RS37, RS38). Pure. */
+/**
+ * Checks that a copy of the data still has every write that is known to be acknowledged (SPEC RS37, RS38).
+ * Pure.
+ *
+ * The in-sync set says which nodes received all acknowledged writes. It cannot say that they still have them:
+ * a disk may have been replaced, or a snapshot restored. So a node's *position* (the epoch of the last
+ * primary that wrote, then an offset such as an LSN) is compared with two lower bounds:
+ *
+ * - The `floor` of the set, which rises when a primary starts to take writes or a node joins.
+ * - The highest *high-water mark*, which the primary raises about once a second (`marks.ts`).
+ *
+ * Every in-sync node had both on disk, so intact data always passes, and data that fails is not promoted. The
+ * check only ever excludes nodes. It misses a rollback that loses nothing but writes after the last known
+ * mark.
+ *
+ * A set also lists *forks*: the positions at which the last primaries were promoted. Whatever a replica has
+ * of an older epoch beyond its fork is missing on the primary. `inspection.ts` uses that to protect such
+ * data.
+ */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
 import { compareActivations } from "../../replicated/activation-epoch.ts"
@@ -15,11 +33,15 @@ import { isEmpty, noPosition } from "./set-scope.ts"
 export function flawOf(node: ServiceState, service: ServiceConfig, position: Position): DataFlaw | undefined {
   const { floor = noPosition, history } = newestSet(node, service) ?? {}
   const mark = highestMark(node, service)
+  // A mark of a later `history` than the set's shows that the set itself was rolled back. Nothing passes
+  // then.
   const missesMark =
     mark !== undefined && (!reaches(position, mark) || mark.history > (history ?? mark.history))
   if (!missesMark && reaches(position, floor)) return undefined
   if (isEmpty(position)) return { code: "no-data" }
+  // Below the floor.
   if (!missesMark) return { code: "data-lost" }
+  // The identity differs (PostgreSQL: the system identifier), so the offsets cannot be compared.
   if (!reaches({ ...mark, identity: position.identity }, mark)) return { code: "other-database" }
   return {
     code: "rolled-back",
@@ -30,8 +52,9 @@ export function flawOf(node: ServiceState, service: ServiceConfig, position: Pos
 }
 
 /**
- * What the data must show at the moment of its promotion. `chosen` is the position that it was chosen for.
- * Undefined if the driver makes no marks, and has no directory that could be found empty.
+ * What the data must show when it is measured again just before its promotion, because it may have been
+ * exchanged since the choice (SPEC RS37.3). `chosen` is the position that it was chosen for. Undefined if
+ * nothing is required.
  */
 export function neededToPromote(
   node: ServiceState,
@@ -42,8 +65,10 @@ export function neededToPromote(
   const mark = highestMark(node, service)
   if (mark !== undefined && comparePositions(mark, floor) >= 0)
     return { epoch: mark.epoch, offset: mark.offset, identity: mark.identity }
+  // The driver makes no marks, and has no directory that could be found empty.
   if (mark === undefined && data === undefined) return undefined
   if (!isEmpty(floor)) return floor
+  // There is no lower bound yet. Unless the node was chosen to create the database, it must have some data.
   return chosen !== undefined && isEmpty(chosen) ? undefined : anyData
 }
 
@@ -61,8 +86,11 @@ export function forksAfter(
   floor: Position,
   fork?: Position,
 ): Pick<InSyncSet, "forks"> {
+  // A first start or an accepted loss: the data is not known to descend from an earlier primary's.
   if (set === undefined || isEmpty(floor) || isEmpty(set.floor)) return {}
+  // No new primary has raised the floor.
   if (floor.epoch === set.floor.epoch) return set.forks === undefined ? {} : { forks: set.forks }
+  // The new primary has not reported where it was promoted.
   if (fork === undefined) return {}
   const earlier = (fork.epoch === set.floor.epoch && set.forks) || []
   return { forks: [...earlier, [fork.epoch, fork.offset] as const].slice(-forksMax) }

@@ -1,9 +1,21 @@
 /**
- * A site hands a ticket over if its services cannot run here but can elsewhere (SPEC RS21.3, RS21.4).
+ * Decides when a site gives up a ticket because its services with replicas cannot run here, but can elsewhere
+ * (SPEC RS21.3, RS21.4). As in Booth, a ticket is a site's right to run certain services.
  *
- * Sites report to each other which of their nodes are eligible. A holder without one asks for a successor,
- * and releases the ticket when another site answers that it could promote a node now. This is only policy:
- * RS19 applies to the next site's promotion as usual.
+ * A ticket fails over by itself only when its site dies. A site that is alive with a full disk, or whose only
+ * in-sync node is in standby, would keep it while the database is down. So each site's coordinator reports
+ * which of its nodes could be promoted (`abilityOf`), and the holder acts in three cases:
+ *
+ * - It is *unable*: no service of the ticket has a node here. It asks for a successor (`handover` is
+ *   `sought`), and gives the ticket up (`left`) when a site with an in-sync node is ready, or is silent and
+ *   may be.
+ * - It has *stalled*: too few voters have told it their newest in-sync set, so it may not promote. It gives
+ *   the ticket up and claims nothing for a while (`stoodBackAt`), so that a site with newer data can.
+ * - The data is elsewhere, on a first start or after an accepted loss. It moves the ticket there.
+ *
+ * This is only policy. It grants no ticket and promotes no node. The next site still needs a majority of the
+ * votes, must learn the newest in-sync set, and promotes only a node of that set (SPEC RS19). A mistake here
+ * costs availability, never an acknowledged write.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -47,8 +59,8 @@ import { currentAssignment, standingsHere } from "./sets.ts"
 /** Time in ms that an instance has to start and report its position, while another site is ready. */
 const answeredWithin = millis(5_000)
 
-/** Time in ms in which another site finds the ticket vacant at the witness and claims it. */
-const standsBackFor = millis(20_000)
+/** Time in ms without claims, in which another site finds the ticket vacant at the witness and claims it. */
+const claimPause = millis(20_000)
 
 /** Coordinator: decides whether the site wants the ticket. Returns the site that should get it. */
 export function driveHandover(step: ServiceStep, state: TicketState): SiteId | undefined {
@@ -59,7 +71,7 @@ export function driveHandover(step: ServiceStep, state: TicketState): SiteId | u
   const isStalled = isHolder && situations.length > 0 && situations.every((each) => hasStalled(node, each))
   const successor = isUnable ? successorOf(node, state, situations, isHolder ? "ready" : "able") : undefined
   const next = successor ?? (isStalled ? otherSitesOf(node, state.ticket)[0] : undefined)
-  const stoodBackAt = isStalled ? now : standingBackSince(node, state, situations, now)
+  const stoodBackAt = isStalled ? now : claimPausedSince(node, state, situations, now)
   const isLeft = next !== undefined || stoodBackAt !== undefined || yieldsForDisk(node, state, now)
   const handover = isLeft ? "left" : isHolder && isUnable ? "sought" : undefined
   if (handover !== state.handover || stoodBackAt !== state.stoodBackAt)
@@ -70,12 +82,14 @@ export function driveHandover(step: ServiceStep, state: TicketState): SiteId | u
 
 /** All services of the ticket, or none if there is no reason to hand it over. */
 function situationsOn(node: ServiceState, { ticket }: TicketState, now: Instant): readonly Candidacy[] {
+  // No other site can hold the ticket.
   if (!needsTicket(node, ticket)) return []
   const services = node.config.services.filter((service) => service.ticket === ticket)
   if (!services.some(({ replicas }) => replicas === true)) return []
   const situations = services.flatMap((service) => candidacyOf(node, service.name, now) ?? [])
-  const isKept = (each: Candidacy) => isPaused(node, each) || isLossAccepted(node, each.service)
-  return situations.length < services.length || situations.some(isKept) ? [] : situations
+  // An operator has paused a service here, or has chosen this site's data. Neither is overruled.
+  const keepsTicket = (each: Candidacy) => isPaused(node, each) || isLossAccepted(node, each.service)
+  return situations.length < services.length || situations.some(keepsTicket) ? [] : situations
 }
 
 /** Whether the service is deliberately not started at this site. */
@@ -85,15 +99,20 @@ function isPaused(node: ServiceState, { service, record }: Candidacy): boolean {
   return isHeld(node, service.name) || isTermsOpen(node, service)
 }
 
+/** Whether this site has no node that could run the service. */
 function cannotRun(node: ServiceState, state: TicketState, situation: Candidacy): boolean {
   const { service, record, view, now } = situation
-  if (isBlocked(node, state, situation)) return true
+  if (cannotStoreState(node, state, situation)) return true
+  // It runs here, or is about to.
   if (isAssigned(record, view)) return false
   const candidates = candidatesOf(node, situation)
+  // Every node is excluded, or lacks acknowledged writes.
   if (candidates.length === 0) return true
   const isAsked = service.replicas === true && unheardSites(node, service).length === 0
+  // The data is not what the service waits for, or a candidate has shown that it is complete.
   if (!isAsked || candidates.some((id) => dataOn(node, situation, id) === "complete")) return false
   const awaited = awaitedPositions(node, situation)
+  // No candidate has shown its data. Its instance may be unable to start.
   return awaited !== undefined && hasLasted(node, { ...awaited, wait: answeredWithin }, now)
 }
 
@@ -102,10 +121,10 @@ function isAssigned(record: ServiceRecord, view: View): boolean {
 }
 
 /**
- * A member cannot write its record, so the site delivers no assignment and no in-sync set any more. If that
- * member is not the coordinator, it shows in the site's own vote, which is not renewed.
+ * A member cannot write its state file, so the site delivers no assignment and no in-sync set any more. If
+ * that member is not the coordinator, it shows in the site's own vote, which is not renewed.
  */
-function isBlocked(node: ServiceState, state: TicketState, { record, view, now }: Candidacy): boolean {
+function cannotStoreState(node: ServiceState, state: TicketState, { record, view, now }: Candidacy): boolean {
   const own = state.votes.get(node.self.site)
   if (own !== undefined && own.until <= now && holdsTicket(node, state, now)) return true
   if (node.durable.problem === undefined) return false
@@ -138,6 +157,7 @@ function successorOf(
   needed: Needed,
 ): SiteId | undefined {
   const services = situations.map(({ service }) => service).filter(({ replicas }) => replicas === true)
+  // No service keeps in-sync replicas at other sites, and the data is here.
   if (!services.some((each) => each.otherSites !== undefined || lacksData(node, each))) return undefined
   const withData = otherSitesOf(node, state.ticket).filter((site) =>
     services.every((each) => newestSet(node, each) !== undefined && hasDataAt(node, each, site)),
@@ -159,8 +179,8 @@ function isAbleAt(node: ServiceState, service: ServiceConfig, site: SiteId, need
 }
 
 /**
- * The voters' reports (RS19) have not arrived, so another site may have newer data. A service without
- * replicas keeps the ticket here only if it can run without the database.
+ * Whether the service has waited too long for the voters to name their newest in-sync sets (SPEC RS19). A
+ * service without replicas keeps the ticket here only if it can run without the database.
  */
 function hasStalled(node: ServiceState, situation: Candidacy): boolean {
   const { service, record, view, now } = situation
@@ -172,8 +192,8 @@ function hasStalled(node: ServiceState, situation: Candidacy): boolean {
   return unheardSites(node, service).length > 0
 }
 
-/** The site stops backing off early when another site is reachable again, or an operator accepts the loss. */
-function standingBackSince(
+/** The pause ends early when another site is reachable again, or an operator accepts the loss. */
+function claimPausedSince(
   node: ServiceState,
   { stoodBackAt }: TicketState,
   situations: readonly Candidacy[],
@@ -181,11 +201,14 @@ function standingBackSince(
 ): Instant | undefined {
   if (stoodBackAt === undefined || situations.length === 0) return undefined
   const isBack = [...node.sites.values()].some(({ heardSince = 0 }) => heardSince > stoodBackAt)
-  return isBack || elapsed(stoodBackAt, now) >= standsBackFor ? undefined : stoodBackAt
+  return isBack || elapsed(stoodBackAt, now) >= claimPause ? undefined : stoodBackAt
 }
 
-/** Whether this holder lacks the data of the newest set, or an operator has stopped it (SPEC RS17.3). */
-function yieldsData(node: ServiceState, situation: Candidacy): boolean {
+/**
+ * Whether this holder tells the other sites that it will not continue with the newest set: no member has the
+ * data, or an operator has stopped the service. An operator may then accept the loss there (SPEC RS17.3).
+ */
+function reportsDataLost(node: ServiceState, situation: Candidacy): boolean {
   const { service, record, view, now } = situation
   if (isAssigned(record, view) || isWithoutTicket(node, service) || isLossAccepted(node, service))
     return false
@@ -216,7 +239,7 @@ export function abilityOf(node: ServiceState, service: ServiceConfig, now: Insta
     isPaused: isPaused(node, situation) ? true : undefined,
     seeksFor: state?.handover !== undefined && state.gainedAt !== undefined ? number : undefined,
     readyFor: isReady ? number : undefined,
-    lostFor: yieldsData(node, situation) ? number : undefined,
+    lostFor: reportsDataLost(node, situation) ? number : undefined,
     acceptedFor: isLossAccepted(node, service) ? number : undefined,
     standings: standingsHere(node, service, primaryElsewhere(node, service)?.epoch ?? ""),
   }
@@ -268,14 +291,16 @@ export function moveToData(step: ServiceStep): void {
 /** The site that has accepted the loss of this holder's data (SPEC RS17.3). */
 function siteAfterLoss(node: ServiceState, situation: Candidacy): SiteId | undefined {
   const [to] = sitesReporting(node, situation.service, "acceptedFor")
-  return to !== undefined && yieldsData(node, situation) ? to : undefined
+  return to !== undefined && reportsDataLost(node, situation) ? to : undefined
 }
 
 /** The other site with the data of a new service, if the ticket's other data is there too (SPEC RS21.5). */
 function siteOfFirstStart(node: ServiceState, situation: Candidacy): SiteId | undefined {
   const { service, now } = situation
+  // The service has run before, or another site decides.
   if (newestSet(node, service) !== undefined || isWithoutTicket(node, service)) return undefined
   const sites = firstSites(node, situation)
+  // This site's own data will do, or nothing is to start.
   if (sites.includes(node.self.site) || isPaused(node, situation)) return undefined
   const hasData = (each: ServiceConfig, site: SiteId): boolean => {
     if (each.ticket !== service.ticket || each.replicas !== true) return true

@@ -1,6 +1,23 @@
 /**
- * Compares the local replica with the high-water marks while another node is the primary (SPEC RS37.4, RS38).
- * A replica that lacks writes must catch up. One that has writes which the primary lacks is left untouched.
+ * Decides whether the local replica's data may be overwritten while another node is the primary, and whether
+ * it has lost writes (SPEC RS37.4, RS38).
+ *
+ * A replica that cannot follow the primary is rewound or copied anew. Normally that discards only writes that
+ * were never acknowledged. But if the primary was promoted from rolled-back data, or after an accepted loss,
+ * this replica may have the last copy of acknowledged ones. So its *position* (the epoch of the primary that
+ * wrote last, then an offset) is compared with two things:
+ *
+ * - The *high-water marks*: positions that a primary and its in-sync nodes are known to have had on disk.
+ * - The *fork* of its epoch: the position at which the next primary was promoted. The current primary has
+ *   nothing of that epoch beyond it.
+ *
+ * If both the data and a mark lie beyond the fork, the primary lacks acknowledged writes. The data is then
+ * *held*: it is left untouched until an operator decides, and an alert is raised. Otherwise it may be
+ * replaced, but the whole old copy is kept unless the primary is known to have every acknowledged write. So
+ * doubt costs disk space, not data.
+ *
+ * A replica that is below the mark of the moment when it started reports that, and is kept out of the in-sync
+ * set until it has caught up.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { elapsed, type Instant, millis } from "../../../../protocol/units.ts"
@@ -24,7 +41,10 @@ import type { Inspection } from "./state.ts"
 /** Time in ms between requests for a position that may still change. */
 const positionInterval = millis(1_000)
 
-/** Called in each step. `epoch` is that of the primary. Returns `before` if nothing has changed. */
+/**
+ * Asks the instance for its position when that is due. Called in each step. `epoch` is that of the primary.
+ * Returns `before` if nothing has changed.
+ */
 export function inspect(
   step: ServiceStep,
   service: ServiceConfig,
@@ -36,17 +56,18 @@ export function inspect(
   const current = isNew
     ? { epoch, mark: markUpTo(node, service, epoch), position: undefined, isBehind: false, answeredAt: now }
     : before
-  // Without marks there is nothing to compare with, and the question disconnects DRBD.
+  // A request is still open, or there is no mark to compare with. A needless request would disconnect DRBD.
   if (current.answeredAt === undefined || !node.highWater.has(service.name)) return current
   const mayChange = current.isBehind || inspectionResult(node, service, current).kind === "held"
   const isDue = mayChange && elapsed(current.answeredAt, now) >= positionInterval
+  // The last answer is still good.
   if (current.position !== undefined && !isDue) return current
   const order = { kind: "tell-position", set: questionFor(epoch) } as const
   step.effects.push({ kind: "replicate", service: service.name, order })
   return { ...current, answeredAt: undefined }
 }
 
-/** Differs from the number of every set. */
+/** The label of a position request, which the answer echoes. It differs from the number of every set. */
 export const questionFor = (epoch: string): string => `follow:${epoch}`
 
 /** The instance also reports unasked, after each start. Its data may have been exchanged by then. */
@@ -84,23 +105,27 @@ export function inspectionResult(
 ): InspectionResult {
   const { epoch, position } = inspection
   const set = newestSet(node, service)
-  const known = [ownMark(node, service), inspection.mark].filter((each) => each !== undefined)
+  const known = [ownMark(node, service), inspection.mark].filter((bound) => bound !== undefined)
+  // No mark is known, so nothing can be proved either way.
   if (known.length === 0) return { kind: "replaceable", keep: "all" }
-  // The set gets the primary's fork together with its epoch.
+  // The position or the fork is still unknown. The set gets the fork when its `floor` gets the primary's
+  // epoch.
   if (position === undefined || set?.floor.epoch !== epoch) return { kind: "pending" }
+  // The data came from this very primary.
   if (position.epoch === epoch) return { kind: "replaceable", keep: "diverged-writes" }
-  const marks = known.filter((each) => compareActivations(each.epoch, position.epoch) <= 0)
-  // An accepted loss has emptied the list of forks.
+  const marks = known.filter((bound) => compareActivations(bound.epoch, position.epoch) <= 0)
+  // Undefined after an accepted loss, which empties the list of forks and so ends a hold.
   const fork = forkOf(set, position.epoch)
-  const isCutOff = (each: Position) => fork !== undefined && comparePositions(each, fork) > 0
+  const isCutOff = (bound: Position) => fork !== undefined && comparePositions(bound, fork) > 0
   // The primary has its own marks, even if this data is of a higher epoch.
-  const mark = marks.find((each) => each.epoch !== epoch && isCutOff(each) && isCutOff(position))
+  const mark = marks.find((bound) => bound.epoch !== epoch && isCutOff(bound) && isCutOff(position))
   if (mark !== undefined) return { kind: "held", mark }
-  const isComplete = fork?.epoch === position.epoch && marks.some((each) => each.epoch === fork.epoch)
+  // No mark is cut off. That proves something only if both a fork and a mark of the data's epoch are known.
+  const isComplete = fork?.epoch === position.epoch && marks.some((bound) => bound.epoch === fork.epoch)
   return { kind: "replaceable", keep: isComplete ? "diverged-writes" : "all" }
 }
 
-/** Returns the note about a replica that is held or behind, and raises or ends the alert. */
+/** Returns the status note about a replica that is held or behind, and raises or ends the alert. */
 export function noteAfter(
   step: ServiceStep,
   service: ServiceConfig,
@@ -112,6 +137,7 @@ export function noteAfter(
   const verdict = inspection && inspectionResult(node, service, inspection)
   const isInSync = newestSet(node, service)?.nodes.includes(id) === true
   const wasHeld = before?.topic === writesMissing
+  // A hold lasts until the data is found replaceable, or the node is in sync and no longer inspected.
   if (wasHeld && verdict?.kind !== "replaceable" && (verdict !== undefined || !isInSync)) return before
   // The alert may be from before a restart of the agent, during which an operator removed the data.
   const hasCaughtUp = before !== undefined && inspection?.isBehind === false
@@ -127,6 +153,7 @@ export function noteAfter(
   return isInSync ? rolledBack : catchingUp
 }
 
+/** Whether the last mark that this replica had reached lies beyond the fork, so that the primary lacks it. */
 function isOwnMarkLost(node: ServiceState, service: ServiceConfig): boolean {
   const own = ownMark(node, service)
   const set = newestSet(node, service)

@@ -1,7 +1,15 @@
 /**
- * Notes about the instances of services with replicas (SPEC RS30). A node orders its own notes on the ring,
- * and the coordinator passes the worst of each node on to the other sites. Informational only: no right
- * depends on them.
+ * Spreads *notes*: short findings about a database instance, such as "replay is paused" or "fsync is off"
+ * (SPEC RS30). They appear in the status, in alerts and in the forecast of failovers.
+ *
+ * Only the instance's own node sees such a problem, but an operator may ask any node. So each node sends its
+ * notes to the members in the ring's total order, one topic at a time, and the coordinator adds the worst
+ * note of each node to its heartbeats to the other sites.
+ *
+ * No quorum, ticket or assignment rests on a note, and none makes a node eligible for promotion. The
+ * coordinator reads a few (`hasNote`): to keep a replica that lacks writes out of the in-sync set, and to
+ * decide how long a failover waits for an instance that is starting. A promotion checks the data itself,
+ * whatever the notes say.
  */
 import { isSameData } from "../../../../protocol/canonical.ts"
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -44,7 +52,7 @@ export function takeNotes(
   }))
 }
 
-/** Called in each step. Orders one topic that the members know differently. */
+/** Called in each step. Sends one topic on which the members' copy differs from this node's notes. */
 export function sendNotes(step: ServiceStep, service: ServiceName): void {
   const { node } = step
   const own = ownNotes(node, service)
@@ -54,6 +62,7 @@ export function sendNotes(step: ServiceStep, service: ServiceName): void {
     ({ topic }) => !isSameData(noteIn(own, topic), noteIn(known, topic)),
   )
   if (changed === undefined || node.membership.kind !== "operational") return
+  // An older member could not read it, or the previous note is still on its way.
   if (ringVersion(node) < sharesInstanceNotes || !beginAct(node, `note:${service}`)) return
   order(step, { kind: "note", service, topic: changed.topic, note: noteIn(own, changed.topic) })
 }
@@ -92,7 +101,9 @@ export function noteEntries(node: ServiceState): readonly NoteEntry[] {
     .sort(worstFirst)
 }
 
-/** Positions in another configuration may mean other services. */
+/**
+ * The notes in another site's heartbeat. They name services by index, so the configurations must be equal.
+ */
 export function notesIn(
   node: ServiceState,
   { notes, checksum }: SiteMessage & { readonly kind: "heartbeat" },
@@ -146,6 +157,7 @@ export function failoverHindrance(
           .slice(0, 1)
           .map(({ text }) => `on ${nameOf(node, id)}: ${text}`)
   const [unsafe] = reasonOn(primary, "unsafe")
+  // The primary's commits may not be reaching the replicas, whichever of them takes over.
   if (unsafe !== undefined)
     return {
       outcome: "not-survived",
@@ -155,6 +167,7 @@ export function failoverHindrance(
   const unable = successors.flatMap((id) => reasonOn(id, "no-failover"))
   const [reason] = [...unable, ...successors.flatMap((id) => reasonOn(id, "slow-failover"))]
   if (reason === undefined) return undefined
+  // The failover is certain to fail only if it would on every successor.
   return { outcome: unable.length === successors.length ? "not-survived" : "unknown", reason }
 }
 

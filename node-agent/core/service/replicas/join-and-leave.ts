@@ -1,10 +1,22 @@
 /**
- * The coordinator maintains the in-sync set of each service with replicas (SPEC RS4, RS8, RS10, RS17). Pure,
- * except that it records which sets were ordered.
+ * Decides which replicas join or leave the in-sync set while a primary runs (SPEC RS4, RS10, RS40). The set
+ * lists the nodes that have every acknowledged write, and only they may be promoted. The coordinator
+ * (Pacemaker: DC) calls this, and `next-set.ts` sends the result to all members in the ring's total order.
  *
- * A node joins in two steps: first the primary waits for it as well, then the set has it. A node leaves in
- * one, and the primary waits for it until that set is delivered. So at every instant the primary waits for
- * all nodes of every set that may be known anywhere.
+ * A replica that stalls must leave, or commits would hang. One that has caught up should join. Which replicas
+ * keep up is the primary's own report (`confirming`), and is only policy. Safety lies in the order of the
+ * steps, which keeps the primary waiting for every node that a set lists as in sync:
+ *
+ * - A node joins in two steps. A set lists it as `joining`, so the primary waits for it as well. The next set
+ *   includes it, once the primary reports the first one as *in effect*: commits wait for the node, and it has
+ *   all earlier writes.
+ * - A node leaves in one step. The primary waits for it until the set without it is delivered, and by then
+ *   the members have that set on disk. Nodes of other sites need a second step, which `next-set.ts` adds.
+ * - With `alone = "wait"`, writes block while too few replicas are in sync. A failed replica then stays in
+ *   the set as `detached`: the primary acknowledges nothing, so the node misses nothing.
+ *
+ * A primary is *open* once all in-sync nodes have its first write, which contains its epoch. The set's
+ * `floor` is a position that all its nodes have reached. It exposes a disk that has lost data since.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -17,6 +29,7 @@ import type { Assignment } from "../../replicated/state.ts"
 import { ringVersion } from "../../ring/token.ts"
 import { belowMark, type InSyncSet } from "../../step/replica.ts"
 import { isDeparting, isPresentElsewhere, orderedMove, siteOf } from "../../ticket/in-sync-sites.ts"
+import { isStoredAt, mayNameVoters } from "../../ticket/set-reports.ts"
 import {
   hasOlderVoter,
   isAtVoters,
@@ -24,7 +37,6 @@ import {
   type Rules,
   rulesOf,
 } from "../../ticket/set-voters.ts"
-import { isStoredAt, mayNameVoters } from "../../ticket/set-reports.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import type { ServiceInView } from "./candidates.ts"
@@ -37,48 +49,62 @@ const steadyFor = millis(5_000)
 
 export type SetContent = Pick<InSyncSet, "nodes" | "joining" | "floor" | "history" | "detached">
 
-interface Running extends ServiceInView {
+interface RunningService extends ServiceInView {
   readonly assignment: Assignment
   readonly set: InSyncSet
 }
 
-export function whileRunning(node: ServiceState, running: Running, now: Instant): SetContent | undefined {
+/**
+ * The content of the next set, or undefined if the current one stays. Makes one change at a time, and
+ * removals come first because writes wait for them. Returning `set` orders it again under a new number.
+ */
+export function whileRunning(
+  node: ServiceState,
+  running: RunningService,
+  now: Instant,
+): SetContent | undefined {
   const { service, view, assignment, set } = running
   const { owner, epoch } = assignment
   const reported = reportedBy(view, service, owner)
+  // The primary is silent, so its view of the replicas is stale. Or it is outside the set, because another
+  // node has taken over from it (SPEC RS3.1, RS10.1).
   if (reported?.primary?.epoch !== epoch || !set.nodes.includes(owner)) return undefined
   const isOpen = view.phases.get(owner)?.get(service.name)?.phase === "running"
   const { primary } = reported
   const { confirming } = primary
   const wasDetached = (member: NodeId) => set.detached?.includes(member) === true
   // Without `other_sites`, a node there is in the set only while the ticket is about to move (SPEC RS21).
-  const next = orderedMove(node, service.ticket)
-  const isNear = (member: NodeId) =>
-    mayWaitForOtherSites(node, service) || [node.self.site, next].includes(siteOf(node, member))
+  const moveTarget = orderedMove(node, service.ticket)
+  const isInvited = (member: NodeId) =>
+    mayWaitForOtherSites(node, service) || [node.self.site, moveTarget].includes(siteOf(node, member))
+  // A node stays if it keeps up, has not been found to lack earlier writes, and is not shutting down.
   const isWaitedFor = (member: NodeId) =>
     (wasDetached(member) ? isReady(node, service, primary, member) : confirming.includes(member)) &&
     !hasNote(node, service, member, belowMark) &&
-    isNear(member) &&
+    isInvited(member) &&
     !isDeparting(node, service, member)
-  const most = next === undefined ? (service.synchronous ?? set.nodes.length) : set.nodes.length
-  const waitedFor = ofEachSite(
+  const most = moveTarget === undefined ? (service.synchronous ?? set.nodes.length) : set.nodes.length
+  const waitedFor = firstOfEachSite(
     node,
     set.nodes.filter((member) => member !== owner && isWaitedFor(member)),
     most,
   )
-  // No data is replaced before the floor has this epoch (SPEC RS38), which a detached node prevents.
+  // A replica needs a rewind or copy, which waits until the floor has this epoch (SPEC RS38). A detached node
+  // would keep the floor from rising.
   const needsFloor =
     set.floor.epoch !== epoch &&
     service.nodes.some((id) => promotabilityOf(node, service, id, epoch) === "unusable")
   // A node that has not confirmed the first write may lack something that clients will read (SPEC RS9).
   const detached = set.nodes
     .filter((member) => member !== owner && !waitedFor.includes(member) && (isOpen || wasDetached(member)))
-    .filter((member) => !needsFloor && isNear(member) && mayBeDetached(node, service, member, epoch))
+    .filter((member) => !needsFloor && isInvited(member) && mayBeDetached(node, service, member, epoch))
     .slice(0, missingReplicas(service, { nodes: [owner, ...waitedFor] }))
   const nodes = set.nodes.filter((member) => [owner, ...waitedFor, ...detached].includes(member))
+  // A node leaves, becomes detached or is waited for again. Any join starts over.
   if (nodes.length < set.nodes.length || detached.join() !== (set.detached ?? []).join())
     return { ...set, nodes, detached, joining: [] }
-  if (set.joining.some((member) => !isWaitedFor(member) || !isStoring(node, service, member)))
+  // A joining node has failed. The primary stops waiting for it only when this new set is delivered.
+  if (set.joining.some((member) => !isWaitedFor(member) || !canSiteStoreSet(node, service, member)))
     return { ...set, joining: [] }
   const isInEffect = reported.set === set.number
   // From its first write on, the new primary's epoch is in the data of all in-sync nodes (SPEC RS9).
@@ -88,27 +114,33 @@ export function whileRunning(node: ServiceState, running: Running, now: Instant)
   if (!isInEffect && !isOfThisRing(set, view)) return set
   // Writes wait for a leaving node, and each new set would prolong that. If they do not, others may join.
   if (set.leaving !== undefined && !isInEffect) return undefined
+  // Second step of joining. It needs the first one in effect at the primary, and stored at the node's own
+  // site, which must know that this data is no longer to be replaced (SPEC RS24.5).
   if (set.joining.length > 0) {
     if (!isInEffect) return undefined
     if (!set.joining.every((id) => isStoredAt(node, service, set, siteOf(node, id)))) return undefined
     return { nodes: [...nodes, ...set.joining], joining: [], floor, detached }
   }
   const rules = rulesAfter(node, service, set)
+  // Only the fields about the ticket's voters have changed.
   if (isInEffect && (rules.voters !== set.voters || rules.witness !== set.witness)) return set
   const followers = joinCandidates(node, running, primary).filter(
     (each) => each.wait === 0 || hasLasted(node, each, now),
   )
   const successors =
-    next === undefined
+    moveTarget === undefined
       ? []
-      : confirming.filter((id) => siteOf(node, id) === next && isReady(node, service, primary, id))
+      : confirming.filter((id) => siteOf(node, id) === moveTarget && isReady(node, service, primary, id))
   const wanted = [...waitedFor, ...followers.map(({ member }) => member)]
-  const admitted = ofEachSite(node, wanted, service.synchronous ?? service.nodes.length)
+  const admitted = firstOfEachSite(node, wanted, service.synchronous ?? service.nodes.length)
   const joining = [...new Set([...admitted, ...successors])].filter(
-    (id) => !awaitedIn(set).includes(id) && isWaitedFor(id) && isStoring(node, service, id),
+    (id) => !awaitedIn(set).includes(id) && isWaitedFor(id) && canSiteStoreSet(node, service, id),
   )
+  // First step of joining.
   if (joining.length > 0) return { ...set, joining }
+  // No node joins or leaves, and the primary's position is not known to be on all in-sync nodes.
   if (!raisesFloor || !isInEffect) return undefined
+  // A new primary has opened, or its high-water marks need a new `history` (`marks.ts`).
   const history = historyOfOpen(node, service, set, epoch) ?? set.history
   return set.floor.epoch !== epoch || history !== set.history ? { ...set, floor, history } : undefined
 }
@@ -121,9 +153,14 @@ function isReady(node: ServiceState, service: ServiceConfig, primary: PrimaryVie
   return ["promotable", "not-asked"].includes(promotabilityOf(node, service, id, primary.epoch))
 }
 
-/** Data in the set is never replaced, so the node has to be able to report that it must be (SPEC RS40). */
+/**
+ * Data in the set is never replaced. So a node stays as detached only if it is able to report that it needs a
+ * rewind or copy, and has not done so (SPEC RS40). That report is called its `standing`.
+ */
 export function mayBeDetached(node: ServiceState, service: ServiceConfig, id: NodeId, epoch = ""): boolean {
+  // Older agents know no detached nodes, and a node that was taken off the service never returns.
   if (ringVersion(node) < reportsStandings || !service.nodes.includes(id)) return false
+  // Its data lacks writes that were acknowledged.
   if (hasNote(node, service, id, belowMark)) return false
   const standing = promotabilityOf(node, service, id, epoch)
   return standing === "not-asked" ? siteOf(node, id) === node.self.site : standing !== "unusable"
@@ -131,20 +168,23 @@ export function mayBeDetached(node: ServiceState, service: ServiceConfig, id: No
 
 /**
  * Whether the node's site can store the set in which it joins (SPEC RS24.5). Otherwise the node would stay
- * joining, and no other node could join. A site outside the ticket reports no set.
+ * joining, and no other node could join. A site shows this with its *set report* (`words` in the state): with
+ * each ticket vote, it names the newest set that it has stored.
  */
-function isStoring(node: ServiceState, { name, ticket }: ServiceConfig, id: NodeId): boolean {
+function canSiteStoreSet(node: ServiceState, { name, ticket }: ServiceConfig, id: NodeId): boolean {
   const site = siteOf(node, id)
   if (site === node.self.site) return true
   const { words = [], epoch, hasOlderAgent } = node.tickets.get(ticket) ?? {}
-  const hasWord = words.some((word) => word.voter === site && word.service === name && word.epoch === epoch)
+  const hasSetReport = words.some(
+    (word) => word.voter === site && word.service === name && word.epoch === epoch,
+  )
   // The heartbeats of older agents stand in for set reports (SPEC RS29).
   const reported = site && node.sites.get(site)?.replicas.get(name)
   const isOlder =
     reported !== undefined &&
     (reported.counts === undefined || hasOlderAgent === true) &&
     orderedMove(node, ticket) === site
-  return (hasWord || isOlder) && isPresentElsewhere(node, id)
+  return (hasSetReport || isOlder) && isPresentElsewhere(node, id)
 }
 
 function isOfThisRing({ number }: InSyncSet, { ring }: View): boolean {
@@ -154,13 +194,13 @@ function isOfThisRing({ number }: InSyncSet, { ring }: View): boolean {
 /** Replicas that follow but are not in sync, each with how long it must follow before it joins. */
 export function joinCandidates(
   node: ServiceState,
-  { service, view, set }: Pick<Running, "service" | "view" | "set">,
+  { service, view, set }: Pick<RunningService, "service" | "view" | "set">,
   primary: PrimaryView,
 ): readonly (TimedCondition & { readonly member: NodeId })[] {
-  const isFar = (id: NodeId) =>
-    mayWaitForOtherSites(node, service) && isPresentElsewhere(node, id) && isStoring(node, service, id)
+  const isInvitedElsewhere = (id: NodeId) =>
+    mayWaitForOtherSites(node, service) && isPresentElsewhere(node, id) && canSiteStoreSet(node, service, id)
   const outside = service.nodes.filter(
-    (id) => !set.nodes.includes(id) && (view.members.includes(id) || isFar(id)),
+    (id) => !set.nodes.includes(id) && (view.members.includes(id) || isInvitedElsewhere(id)),
   )
   const joinsAtOnce = (id: NodeId) =>
     ringVersion(node) >= reportsStandings &&
@@ -176,14 +216,17 @@ export function joinCandidates(
 }
 
 /** The first `most` nodes of each site. */
-function ofEachSite(node: ServiceState, ids: readonly NodeId[], most: number): readonly NodeId[] {
+function firstOfEachSite(node: ServiceState, ids: readonly NodeId[], most: number): readonly NodeId[] {
   return ids.filter(
     (id, index) =>
       ids.slice(0, index).filter((each) => siteOf(node, each) === siteOf(node, id)).length < most,
   )
 }
 
-/** The next set names the voters while all of them keep sets, or writes wait for another site (SPEC RS29). */
+/**
+ * Whether the next set names the ticket's voters, so that a majority of them must store it before a node of
+ * another site is dropped. It does while all of them keep sets, or writes wait for another site (SPEC RS29).
+ */
 export function rulesAfter(node: ServiceState, service: ServiceConfig, set: InSyncSet | undefined): Rules {
   if (!isAtVoters(node, set)) return rulesOf(node, service, set !== undefined && mayNameVoters(node, service))
   const waitsForOtherSite = awaitedIn(set).some((id) => siteOf(node, id) !== node.self.site)

@@ -1,4 +1,20 @@
-/** Which replicas keep up with the primary on this node, by its progress reports (SPEC RS10). Pure. */
+/**
+ * Decides which replicas keep up with the primary on this node, from its progress reports (SPEC RS10). Pure.
+ *
+ * Commits wait for every node of the in-sync set, so one stalled replica blocks all writes. A replica stops
+ * counting as *confirming* when it exceeds one of two limits:
+ *
+ * - `standstill` (`patience_ms`): it has made no progress for that long, although writes are outstanding.
+ * - `lag` (`max_lag_ms`): it has not confirmed what the primary had that long ago. This is the longer limit,
+ *   so that a replica that is busy with a bulk load stays in sync.
+ *
+ * Lag is a time, not a number of bytes: the age of the oldest sample of the primary's offset that the replica
+ * has not confirmed.
+ *
+ * This is only policy. The coordinator changes the set on this advice (`join-and-leave.ts`), and the primary
+ * keeps waiting for a node until the set without it is delivered. A wrong verdict delays commits or costs
+ * redundancy, but loses no acknowledged write.
+ */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { defaults, wanPatience } from "../../../../protocol/configuration/profiles.ts"
 import { elapsed, type Instant, type NodeId } from "../../../../protocol/units.ts"
@@ -25,6 +41,7 @@ interface Observation {
   readonly now: Instant
 }
 
+/** The replica's lag after one more progress report. `waits` lists the nodes that commits wait for. */
 export function lagAfter(
   node: ServiceState,
   service: ServiceConfig,
@@ -48,7 +65,9 @@ export function lagAfter(
 
   const firstOffset = before?.firstOffset ?? offset
   const isOpen = node.activations.get(service.name)?.phase === "running"
+  // The replica's own node says that its data needs a rewind or copy, which the primary cannot see.
   const isUnusable = isOpen && promotabilityOf(node, service, id, waits.epoch) === "unusable"
+  // A replica outside the set must first reach the oldest sample. Until then its lag is unknown.
   const isConfirming = isInTime && !isUnusable && (isAwaited || highest >= firstOffset)
   const hasFailed = isAwaited && before?.isConfirming === true && !isConfirming
   const failures = [...(before?.failures ?? []), ...(hasFailed ? [now] : [])]
@@ -70,11 +89,14 @@ function limitsOf(
 ): { readonly standstill: number; readonly lag: number } {
   const site = siteOf(node, id) ?? node.self.site
   const isLocal = site === node.self.site
+  // The ring has already found the node dead, so there is little to wait for.
   if (isLocal && node.view?.members.includes(id) !== true)
     return { standstill: absentReplicaTimeout, lag: absentReplicaTimeout }
   const patience = service.patience ?? defaults.patience
   const isGone = !isLocal && isHeard(node, site) && !isPresentElsewhere(node, id)
+  // The generous limits are only for a connected replica that is in sync. One that is to join must be close.
   if (!isSynchronous || isGone) return { standstill: patience, lag: patience }
+  // TCP's backoff stretches a short outage between sites, so the default is longer there.
   const standstill = isLocal ? patience : wanPatience(node.config.timings, service.patience)
   return { standstill, lag: Math.max(standstill, service.maxLag ?? defaults.maxLag) }
 }

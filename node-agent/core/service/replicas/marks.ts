@@ -1,4 +1,18 @@
-/** High-water marks (SPEC RS36): how a primary makes them, and which of them apply to the data. */
+/**
+ * Makes *high-water marks*, and decides which of them apply to the data (SPEC RS36).
+ *
+ * If an in-sync node is restored from a snapshot, the in-sync set still lists it, and promoting it would lose
+ * writes unnoticed. So about once a second the primary announces a mark: a position (its epoch and an offset)
+ * that it and every node that it waits for have on disk. Members, other sites and the witness remember the
+ * highest one, and `data-checks.ts` refuses to promote data that ends before it.
+ *
+ * No commit waits for a mark. One that is late or lost only leaves the bound lower, so it refuses no good
+ * data. A mark that is too high would, so it never exceeds what the slowest of those nodes has confirmed.
+ *
+ * Sometimes the data goes back on purpose: an operator accepts a loss, or the service starts without a usable
+ * set. The set then gets a higher `history`. Each mark carries that number, and marks of earlier histories no
+ * longer apply.
+ */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { elapsed, type SiteId } from "../../../../protocol/units.ts"
@@ -20,17 +34,20 @@ import type { Instance } from "./state.ts"
 export function highestMark(node: ServiceState, service: ServiceConfig): KnownMark | undefined {
   const mark = node.highWater.get(service.name)?.highest
   const set = newestSet(node, service)
+  // There is no mark, or no set that ties it to the data that the service has now.
   if (mark === undefined || set === undefined || hasLapsed(node, service, set)) return undefined
   if (set.history !== undefined) return mark.history >= set.history ? mark : undefined
-  // An older agent ordered the set. A node with a later mark would have brought a later set as well.
+  // An older agent ordered the set, so it has no history and the epochs decide. A node with a later mark
+  // would have brought a later set as well, so only the witness's later marks count (SPEC RS36.5).
   const order = compareActivations(mark.epoch, set.floor.epoch)
   return !isEmpty(set.floor) && (order === 0 || (order > 0 && mark.source === "witness")) ? mark : undefined
 }
 
 /**
  * The last mark that this node's own replica had reached. It survives restarts, and the marks of a primary
- * that does not wait for this node. If its `history` is not the set's, an operator has given it up since.
- * The mark of an undone force is left out, because no primary of the others can have it (SPEC FQ8.3).
+ * that does not wait for this node. If its `history` is not the set's, an operator has given it up since. A
+ * mark made under a forced quorum that was later undone is left out, because no primary of the other side can
+ * have it (SPEC FQ8.3).
  */
 export function ownMark(node: ServiceState, service: ServiceConfig): HighWaterMark | undefined {
   const own = node.highWater.get(service.name)?.own
@@ -53,7 +70,10 @@ export function unheardMarks(node: ServiceState, service: ServiceConfig): readon
 /** Minimum time in ms between two marks of a service. */
 const markInterval = 1_000
 
-/** Called with each progress report of the primary. */
+/**
+ * Called with each progress report of the primary. Announces a mark if one is due, and returns the offset
+ * that is to become the next one. `markable` is the highest offset that the driver allows as a mark.
+ */
 export function makeMark(
   step: ServiceStep,
   service: HighWaterMark["service"],
@@ -63,7 +83,9 @@ export function makeMark(
   const { node, now } = step
   const { phase, epoch, right } = node.activations.get(service) ?? {}
   const isOpen = phase === "running" && epoch === waits?.epoch && right !== undefined && right.deadline > now
+  // The driver makes no marks, or an older agent ordered the set.
   if (markable === undefined || waits?.history === undefined) return undefined
+  // Only a primary that may acknowledge writes right now makes marks, and it needs a ring to send them on.
   if (!isOpen || node.membership.kind !== "operational") return marking
   const { nodes, history } = waits
   const reached = Math.min(
@@ -77,7 +99,9 @@ export function makeMark(
   const stored = Math.max(0, ...[pending, markable].filter((each) => each <= reached))
   const mark = { service, history, epoch: waits.epoch, offset: stored, identity, nodes, time: node.wall }
   const isNew = stored > 0 && isHigher(mark, node.highWater.get(service)?.highest)
+  // The replicas have confirmed nothing above the last mark.
   if (!isNew) return { pending: pending > reached ? pending : markable, madeAt }
+  // The last mark is too recent.
   if (madeAt !== undefined && elapsed(madeAt, now) < markInterval) return { pending: stored, madeAt }
   shareMark(step, mark, node.self.id)
   return { pending: markable, madeAt: now }
@@ -85,7 +109,7 @@ export function makeMark(
 
 /**
  * Above every history that this node knows. The wall clock puts it above the others too. It is rounded,
- * because a planned set must not change while it is written to the memo.
+ * because a planned set must not change while it is being stored at the witness.
  */
 export function newHistory(node: ServiceState, service: ServiceConfig): InSyncSet["history"] {
   if (ringVersion(node) < sharesMarks) return undefined
@@ -97,7 +121,10 @@ export function historyByClock({ wall }: ServiceState): number {
   return Math.floor(wall / 10_000) * 10
 }
 
-/** An open primary needs a new history if its set has none, or if its marks could never be the highest. */
+/**
+ * The history for a primary that takes writes. It needs a new one if its set has none, or if its marks could
+ * never be the highest, because epochs or a clock went back (SPEC RS36.4).
+ */
 export function historyOfOpen(
   node: ServiceState,
   service: ServiceConfig,

@@ -1,10 +1,27 @@
 /**
- * The coordinator maintains the in-sync set of each service with replicas (SPEC RS4, RS8, RS10, RS17). Pure,
- * except that it records which sets were ordered.
+ * Decides the next in-sync set of each service with replicas: the list of nodes that have every acknowledged
+ * write, and so may be promoted (SPEC RS4, RS8, RS17, RS24). Runs on the coordinator (Pacemaker: DC).
  *
- * A node joins in two steps: first the primary waits for it as well, then the set has it. A node leaves in
- * one, and the primary waits for it until that set is delivered. So at every instant the primary waits for
- * all nodes of every set that may be known anywhere.
+ * Patroni keeps such a list in etcd. Here the coordinator *orders* each set, that is, sends it in the ring's
+ * total order, and each member stores it on disk. Any later quorate membership shares a member with this one,
+ * or reads the witness's checkpoint (the *memo*), so it finds the set with the highest number.
+ *
+ * No acknowledged write is lost because of one rule: the primary waits for every node of every set from which
+ * anyone could still promote. Each kind of change keeps it:
+ *
+ * - While a primary runs, it waits for a node before the set includes it, and until the set without it has
+ *   been delivered (`join-and-leave.ts`).
+ * - Another site is not on this ring, and could win the ticket with an older set. So its nodes are first
+ *   listed as `leaving`, and are still waited for. They are dropped once a majority of the ticket's voters
+ *   (its sites and the witness) has stored that set. The next holder asks enough voters to learn of it.
+ * - A new primary is assigned together with its set, and waits for those nodes from its first write on.
+ *
+ * The one deliberate exception is `service accept-loss`, which reduces the set to a node of the operator's
+ * choice.
+ *
+ * Fields of a set: `floor` is a position that all its nodes have reached. `detached` nodes do not replicate,
+ * and stay in sync because the primary acknowledges nothing. `history` rises when the data may go back on
+ * purpose (`marks.ts`). `forks` says where the last primaries were promoted (`data-checks.ts`).
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -19,9 +36,9 @@ import { order, ringVersion } from "../../ring/token.ts"
 import type { InSyncSet } from "../../step/replica.ts"
 import { withEntry } from "../../step/step.ts"
 import { isPresentElsewhere, isWithoutTicket, newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
+import { isOfThisGrant, isStoredByVoters, mayStore } from "../../ticket/set-reports.ts"
 import { hasOlderVoter, isAtVoters, newerOfRemoved, rulesOf } from "../../ticket/set-voters.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
-import { isOfThisGrant, isStoredByVoters, mayStore } from "../../ticket/set-reports.ts"
 import type { TimedCondition } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import {
@@ -40,21 +57,26 @@ import { currentAssignment, missingReplicas, noSet, reportedBy, setOf } from "./
 
 /** The sets to order now. They follow from the agreed state, and do not change until they are ordered. */
 export function nextSets(node: ServiceState, now: Instant): readonly InSyncSet[] {
-  return [...newerOfRemoved(node), ...ofServices(node, now)]
+  return [...newerOfRemoved(node), ...nextSetsOfServices(node, now)]
 }
 
-function ofServices(node: ServiceState, now: Instant): readonly InSyncSet[] {
-  return situationsOf(node).flatMap((situation) => {
+function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSet[] {
+  return replicatedServices(node).flatMap((situation) => {
     const { service, record, view } = situation
+    // An assignment is under way, and brings its own set.
     if (view.assigning.has(service.name)) return []
     const underWay = view.settling.get(service.name)
+    // A set was ordered and is not delivered yet. Nothing else is decided until it is.
     if (underWay !== undefined) return [underWay]
     const set = setOf(node, service)
     // Another site has ordered a newer one. All members here store it as it is.
     const newest = newestSet(node, service)
     if (newest !== undefined && newest !== set) return mayStore(node, service, newest) ? [newest] : []
     const assignment = currentAssignment(record, view)
+    // Another site may have a primary by now.
     if (!holdsTicketOf(node, service, assignment, now)) return []
+    // Second step of leaving: the voters have stored the first. A forced quorum does without them, once an
+    // operator has accepted the loss.
     if (
       set?.leaving !== undefined &&
       (isStoredByVoters(node, service, set) || (decidesAlone(node) && !needsAcceptedLoss(node, situation)))
@@ -66,6 +88,7 @@ function ofServices(node: ServiceState, now: Instant): readonly InSyncSet[] {
       assignment === undefined
         ? afterLoss(record, set)
         : set && whileRunning(node, { ...situation, assignment, set }, now)
+    // The current set is still right.
     if (next === undefined) return []
     const { nodes, joining, floor, detached = [] } = next
     const number = numberAfter(node, situation, set)
@@ -82,6 +105,7 @@ function ofServices(node: ServiceState, now: Instant): readonly InSyncSet[] {
       assignment && reportedBy(view, service, assignment.owner)?.primary?.fork,
     )
     const bare = { service: service.name, number, nodes, joining, floor, ...waiting, ...forks, ...scope }
+    // A primary runs. Nodes of other sites that it has waited for so far can only become `leaving`.
     if (assignment !== undefined)
       return [withLeaving(node, { ...bare, ...rulesAfter(node, service, set) }, awaitedIn(set))]
     // After a loss, it is unknown which nodes the other sites consider in sync.
@@ -90,14 +114,21 @@ function ofServices(node: ServiceState, now: Instant): readonly InSyncSet[] {
   })
 }
 
-/** Other sites may still consider their nodes in sync, so the primary keeps waiting for them (SPEC RS24). */
+/**
+ * Lists as `leaving` the nodes of other sites that are in `before` but not in the new set. Their sites may
+ * still consider them in sync, so the primary keeps waiting for them (SPEC RS24).
+ */
 function withLeaving(node: ServiceState, set: InSyncSet, before: readonly NodeId[]): InSyncSet {
+  // This set is not stored at the voters. The next holder then waits for this site's own report (SPEC RS29).
   if (set.voters === undefined) return set
   const leaving = before.filter((id) => siteOf(node, id) !== node.self.site && !awaitedIn(set).includes(id))
   return leaving.length === 0 ? set : { ...set, leaving }
 }
 
-/** Without its ticket, a site changes no set, because another site may have a primary (SPEC RS20). */
+/**
+ * Without its ticket, a site changes no set. Another site may have promoted an in-sync node, and an old
+ * primary here is harmless only as long as it keeps waiting for that node (SPEC RS20).
+ */
 function holdsTicketOf(
   node: ServiceState,
   service: ServiceConfig,
@@ -105,6 +136,7 @@ function holdsTicketOf(
   now: Instant,
 ): boolean {
   const ticket = node.tickets.get(service.ticket)
+  // No other site can run the service.
   if (ticket === undefined || !needsTicket(node, service.ticket)) return true
   const isCurrent =
     assignment === undefined
@@ -113,7 +145,7 @@ function holdsTicketOf(
   return isCurrent && holdsTicket(node, ticket, now)
 }
 
-function situationsOf({ config, ordered, view }: ServiceState): readonly ServiceInView[] {
+function replicatedServices({ config, ordered, view }: ServiceState): readonly ServiceInView[] {
   if (view === undefined) return []
   return config.services.flatMap((service) => {
     const record = ordered.services.find((each) => each.service === service.name)
@@ -121,15 +153,15 @@ function situationsOf({ config, ordered, view }: ServiceState): readonly Service
   })
 }
 
-/** The operator accepted the loss for this set, and for no later one. */
+/** The set after `service accept-loss`. The operator's consent covers one set, and no later one. */
 function afterLoss({ lossAccepted }: ServiceRecord, set: InSyncSet | undefined): SetContent | undefined {
   if (lossAccepted === undefined || lossAccepted.set !== (set?.number ?? noSet)) return undefined
   return { nodes: [lossAccepted.node], joining: [], floor: noPosition }
 }
 
-/** Conditions that must persist before a set is ordered or a primary is chosen. */
+/** Conditions that must last for some time before a node joins or a primary is chosen. */
 export function timedConditionsOfReplicas(node: ServiceState): readonly TimedCondition[] {
-  return situationsOf(node).flatMap((situation) => {
+  return replicatedServices(node).flatMap((situation) => {
     const { service, record, view } = situation
     if (isWithoutTicket(node, service)) return []
     const set = setOf(node, service)
@@ -147,13 +179,17 @@ export function setForAssignment(
   name: InSyncSet["service"],
   primary: NodeId,
 ): InSyncSet | undefined {
-  const situation = situationsOf(node).find(({ service }) => service.name === name)
+  const situation = replicatedServices(node).find(({ service }) => service.name === name)
+  // The service has no replicas.
   if (situation === undefined) return undefined
   const { service, view } = situation
+  // The assignment is already under way, so its set must not change.
   if (view.assigning.has(name)) return view.settling.get(name)
   const set = setOf(node, service)
-  // Nodes of other sites report no position. They stay, and leave if they do not follow (SPEC RS10).
+  // Nodes of other sites report no position. They stay, so that a failed promotion does not evict the only
+  // other good copy, and leave later if they do not follow (SPEC RS24.4).
   const isPresent = (id: NodeId) => isPresentElsewhere(node, id)
+  // A lapsed set may describe other data (`set-scope.ts`), so none of its nodes or positions carry over.
   const valid = hasLapsed(node, service, set) ? undefined : set
   const far = service.otherSites === undefined ? [] : (valid?.nodes.filter(isPresent) ?? [])
   const following = [primary, ...followersOf(node, situation, primary), ...far]
@@ -173,13 +209,17 @@ export function setForAssignment(
     ...forksAfter(valid, floor),
     ...scope,
   }
-  // Another site may have accepted a loss since the last epoch, in a set that no other voter has stored.
   const ticket = node.tickets.get(service.ticket)
+  // Another site may have accepted a loss since the last epoch, in a set that no other voter has stored. So
+  // the first assignment of an epoch lists all other nodes of other sites as leaving.
   const before = ticket === undefined || isOfThisGrant(node, ticket, set) ? awaitedIn(set) : service.nodes
   return withLeaving(node, { ...next, ...rulesAfter(node, service, set) }, before)
 }
 
-/** The last primary has all that it sent to the new one, and stays if writes need it (SPEC RS40.2). */
+/**
+ * Keeps the last primary in the set as detached, if `alone = "wait"` blocks writes without it anyway. That is
+ * safe if the new primary's data is of its epoch: it then has all that it sent there (SPEC RS40.2).
+ */
 function detachedPredecessor(
   node: ServiceState,
   situation: ServiceInView,
@@ -188,6 +228,7 @@ function detachedPredecessor(
   following: readonly NodeId[],
 ): readonly NodeId[] | undefined {
   const { service } = situation
+  // There is no other predecessor, or its epoch is unknown. Sets have one only with `alone = "wait"`.
   if (last === undefined || last === primary || epoch === undefined) return undefined
   const isNeeded = missingReplicas(service, { nodes: following.filter((id) => id !== last) }) > 0
   const isInvited = siteOf(node, last) === node.self.site || service.otherSites !== undefined
@@ -196,7 +237,10 @@ function detachedPredecessor(
   return isNeeded && isInvited && hasAll && mayBeDetached(node, service, last) ? [last] : undefined
 }
 
-/** Higher than every number that a quorate membership has used before (SPEC RS5). */
+/**
+ * The number of the next set: `[ticket epoch.]quorum epoch.ring sequence.counter`. It is higher than every
+ * number that a quorate membership has used before (SPEC RS5). `voice` is the stored name of the quorum.
+ */
 function numberAfter(
   node: ServiceState,
   { service, view }: Pick<ServiceInView, "service" | "view">,
@@ -207,15 +251,17 @@ function numberAfter(
   const ticketEpoch = Math.max(ticket?.epoch ?? 0, ticketEpochOf(number))
   const ofRing = `${Math.max(node.ordered.voiceEpoch, view.voice.epoch)}.${view.ring.sequence}.1`
   const first = ticketEpoch > 0 ? `${ticketEpoch}.${ofRing}` : ofRing
+  // The first set of this membership or ticket epoch. Later ones raise the counter.
   if (compareSetNumbers(first, number) > 0) return first
   const parts = number.split(".")
   return [...parts.slice(0, -1), Number(parts.at(-1)) + 1].join(".")
 }
 
-/** Orders the sets, which the memo has by now if the membership needs the witness. */
+/** Orders the sets. If the membership depends on the witness, the caller has stored them in the memo. */
 export function orderSets(step: ServiceStep, sets: readonly InSyncSet[]): void {
   if (sets.length === 0 || ringVersion(step.node) < keepsInSyncSets) return
   for (const set of sets) {
+    // A set of this service is already on its way.
     if (!beginAct(step.node, `in-sync:${set.service}`)) continue
     noteSettling(step.node, set)
     order(step, { kind: "in-sync", set })

@@ -1,4 +1,17 @@
-/** When the local replica is asked for its position, and what becomes of the answer (SPEC RS7, RS37). */
+/**
+ * Decides when the local replica is asked for its position, and whether the answer still counts (SPEC RS7,
+ * RS37). A *position* is the epoch of the last primary that wrote to the data, and an offset such as an LSN.
+ *
+ * Before a failover, the coordinator needs the positions of the in-sync nodes: to see that they still have
+ * their data, and to choose the furthest. An old measurement could mislead it, because the old primary may
+ * have sent more since, or the disk may have been exchanged. So positions are requested only while this site
+ * has no primary. Each request is tied to the membership, the in-sync set and the highest *high-water mark*
+ * (a position that all in-sync nodes are known to have had). When one of them changes, the answer is
+ * discarded and the instance is asked again. A node without an answer is not chosen in a failover.
+ *
+ * While another node is the primary, `inspection.ts` asks instead, to find out whether the data may be
+ * replaced.
+ */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { ringKey, type ServiceName } from "../../../../protocol/units.ts"
@@ -29,11 +42,8 @@ export function watchPosition(
   const before = instanceOf(node, service.name)
   const isSought = view !== undefined && isPositionSought(node, service, record, view)
   if (isSought && node.membership.kind === "operational") askPosition(step, service, view)
-  const inspection = isSought
-    ? undefined
-    : primary === undefined
-      ? before.inspection
-      : inspect(step, service, primary.epoch, before.inspection)
+  let inspection = isSought ? undefined : before.inspection
+  if (!isSought && primary !== undefined) inspection = inspect(step, service, primary.epoch, inspection)
   const finding = noteAfter(step, service, inspection, before.finding)
   if (inspection !== before.inspection || finding !== before.finding)
     update(node, service.name, { inspection, finding, ...(inspection && { asked: undefined }) })
@@ -52,9 +62,13 @@ function isPositionSought(
   // A primary that shuts down cleanly is still sending, so positions would differ only temporarily.
   if (currentAssignment(record, view) !== undefined) return false
   const set = setOf(node, service)
+  // This site has to choose a primary, or the service has never had one.
   if (!isWithoutTicket(node, service) || set === undefined) return true
+  // The site with the ticket has no usable set, and must compare the nodes of all sites.
   if (needsAllPositions(node, service, set) && !isServedElsewhere(node, service)) return true
+  // That site has lost its data, so an operator may accept the loss here.
   if (sitesReporting(node, service, "lostFor").length > 0) return true
+  // That site wants to hand the ticket over, or is unreachable and has the only in-sync nodes.
   return isSuccessorSought(node, service) || isDataLost(node, service)
 }
 
@@ -87,10 +101,13 @@ export function onPosition(
   const service = node.config.services.find((each) => each.name === name)
   const { asked, inspection, seenEpoch = "0" } = instanceOf(node, name)
   if (service === undefined) return
+  // The answer to a request of `inspection.ts`.
   if (inspection !== undefined && set === questionFor(inspection.epoch))
     return update(node, name, { inspection: withPosition(node, service, inspection, position, now) })
   // A late answer to an earlier request must not replace the current one.
   if (asked?.endsWith(` ${set}`) !== true) return
+  // This agent has not seen the last primary take writes, so it may have missed the last marks. The
+  // coordinator then waits longer for other nodes (SPEC RS37.2).
   const isCold = compareActivations(seenEpoch, setOf(node, service)?.floor.epoch ?? "0") < 0
   // An older coordinator knows no marks, but refuses data without an epoch.
   const isHidden =

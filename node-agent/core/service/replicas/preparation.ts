@@ -1,6 +1,13 @@
 /**
- * Before a switchover, the primary prepares while it still accepts writes (SPEC RS14). Otherwise a database
- * would flush all its buffers at a time when no client can write.
+ * Decides whether a planned stop of a primary waits for it to prepare (SPEC RS14.3).
+ *
+ * A database flushes its buffers when it shuts down, and no client can write meanwhile. So before a move, a
+ * standby or an agent's shutdown, the primary is told to do that work (PostgreSQL: a checkpoint) while it
+ * still accepts writes. The stop is put off until it reports that it is prepared, or for `preparedWithin`.
+ *
+ * This only shortens the outage of a switchover. The primary keeps waiting for its in-sync replicas, and one
+ * that loses its quorum or ticket is stopped at once, prepared or not. So a mistake here makes a switchover
+ * slower, and loses no write.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { type Instant, millis, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
@@ -13,6 +20,9 @@ import { currentAssignment, reportedBy, setOf } from "./sets.ts"
 /** Time limit in ms for the preparation. Half of the margin that a leaving node has on top of its stops. */
 export const preparedWithin = millis(15_000)
 
+/**
+ * Whether the primary on `owner` is to stop: its ticket or service moves, or its node stands by or leaves.
+ */
 export function isAboutToEnd(
   node: ServiceState,
   { service, preferred }: ServiceRecord,
@@ -37,7 +47,7 @@ export function preparationOf(
     return undefined
   const isRunning = node.view.phases.get(owner)?.get(service.name)?.phase === "running"
   const primary = reportedBy(node.view, service, owner)?.primary
-  // A silent primary may be dead, and is not waited for.
+  // It is not serving, is prepared, or is silent. A silent primary may be dead, and is not waited for.
   if (!isRunning || primary?.epoch !== epoch || primary.isPrepared === true) return undefined
   return { what: `prepare:${service.name}`, wait: preparedWithin }
 }
@@ -57,13 +67,16 @@ export function preparesToLeave(
   const record = ordered.services.find((each) => each.service === name)
   if (service?.replicas !== true || record === undefined || view === undefined) return false
   const assignment = currentAssignment(record, view)
+  // The ring is re-forming, this node is not the primary, or its time is up.
   if (membership.kind !== "operational" || assignment?.owner !== self.id || now >= until) return false
   const { nodes = [] } = setOf(node, service) ?? {}
   const isSuccessor = (id: NodeId) =>
     id !== self.id &&
     (view.members.includes(id) || isPresentElsewhere(node, id)) &&
     !isDeparting(node, service, id)
+  // No in-sync node could take over, so there is no switchover to shorten.
   if (!nodes.some(isSuccessor)) return false
+  // The preparation begins only when the members have learnt that this node leaves.
   return !view.departing.includes(self.id) || preparationOf(node, service, record, assignment) !== undefined
 }
 

@@ -1,7 +1,13 @@
 /**
- * Whether this site would take over a service with replicas if the primary's site were lost now. Only the
- * site itself knows its nodes, its operator settings and its uplink to the witness, so it reports the result
- * to the others. Informational only: no right depends on it.
+ * Predicts whether this site would take over a service with replicas if the primary's site were lost now.
+ *
+ * It would if it has a node in the in-sync set (the nodes with every acknowledged write) that is allowed to
+ * run the service, nothing holds the service back here, and the remaining voters could both grant the ticket
+ * and confirm the newest set. Only the site itself knows its nodes, its operator settings and its uplink to
+ * the witness. So it works this out and reports the result to the others, for `site-loss.ts`.
+ *
+ * The result is only shown to operators. A real failover checks everything again, so a mistake here gives a
+ * wrong forecast and nothing worse.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -33,13 +39,16 @@ export function readinessHere(
   now: Instant,
 ): Readiness | undefined {
   const inSync = newestSet(node, service)?.nodes ?? []
+  // The site that is assumed lost. A set lists its primary first.
   const lost = siteOf(node, inSync[0])
   const { site } = node.self
   if (lost === undefined) return undefined
   if (lost === site) return { kind: "primary", isAwake: mayBeAwake(node, service.ticket, now) }
   const here = inSync.filter((id) => siteOf(node, id) === site)
+  // No node here has all writes.
   if (here.length === 0) return { kind: "unready", ...notInSync(node, service, [site]) }
   const reported = readinessAt(node, service, lost, now)
+  // Without a fresh report from the primary's site, the set that is known here may be outdated.
   if (reported?.kind !== "primary") {
     const reason = `${site} has no contact with a primary at ${lost}, which may have continued without ${namesOf(node.config, here)}`
     return { kind: "unready", cause: "primary-unheard", reason }
@@ -51,7 +60,7 @@ export function readinessHere(
   const nodes = here.filter((id) => !excluded.some((each) => each.id === id))
   const trouble =
     heldBack(node, service, now) ??
-    (nodes.length === 0 ? unable(node, here, excluded) : undefined) ??
+    (nodes.length === 0 ? noEligibleNode(node, here, excluded) : undefined) ??
     voterTrouble(node, service, lost)
   return trouble === undefined
     ? { kind: "ready", nodes, isAwake: reported.isAwake }
@@ -118,13 +127,17 @@ function obstacleOn(
   return obstacleBesideData(node, { ...candidacy, view: withExpectedObstacles(candidacy.view) }, id)
 }
 
-function unable(node: ServiceState, here: readonly NodeId[], excluded: readonly ExcludedNode[]): Unreadiness {
+function noEligibleNode(
+  node: ServiceState,
+  here: readonly NodeId[],
+  excluded: readonly ExcludedNode[],
+): Unreadiness {
   const reason = excludedText(excluded).slice(0, reasonMax)
-  const resting = here.filter((id) => isInStandby(node.ordered, id))
-  return resting.length > 0 ? { cause: "standby", reason, nodes: resting } : { cause: "unable", reason }
+  const inStandby = here.filter((id) => isInStandby(node.ordered, id))
+  return inStandby.length > 0 ? { cause: "standby", reason, nodes: inStandby } : { cause: "unable", reason }
 }
 
-/** Why no majority would vote for this site and name its in-sync set (SPEC RS19). */
+/** Why the voters that remain would not give this site the ticket and confirm its in-sync set (SPEC RS19). */
 function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId): Unreadiness | undefined {
   const { config, self, sites, view } = node
   const silent = silentVoters(node, service)
@@ -149,10 +162,12 @@ function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId):
       : { cause: "witness-unreachable", reason: `at ${self.site}, ${away}` }
   const left = sitesOfTicket(node, service.ticket).filter((site) => site !== lost)
   const voting = left.filter((site) => ofSite(site) === undefined)
+  // Enough voters are fine. Otherwise the first one with a problem is named.
   if (winsTicket(config, service.ticket, voting, ofWitness === undefined)) return undefined
   return left.map(ofSite).find(Boolean) ?? (isWitnessVoter(config, service.ticket) ? ofWitness : undefined)
 }
 
+/** Explains why a voter cannot say which in-sync set is the newest. */
 export function silenceOf({ voter, reason }: SilentVoter): Unreadiness {
   if (voter === witnessVoter)
     return reason === "older"

@@ -1,8 +1,17 @@
 /**
- * Whether an in-sync set still describes the data that its service has (SPEC RS35). Pure.
+ * Decides whether an in-sync set still describes the data that its service has (SPEC RS35). Pure.
  *
- * A set is never deleted, because a node that was down would bring an older one back. It says itself which
- * data it is about, so every node that has it comes to the same conclusion.
+ * The set lists the nodes that have every acknowledged write. That stops being true if the data changes
+ * behind the cluster's back, and the set has then *lapsed*. There are two cases: the service was given other
+ * data directories, or it was removed, and its last primary ran on its own (the set is *final*).
+ * `candidates.ts` then requires the positions of all nodes before it promotes one, as on a first start.
+ *
+ * A lapsed set is not deleted, because a node that was down would bring an older one back, and that would
+ * look valid. Instead each set carries a digest of its directories, so every node that has it comes to the
+ * same conclusion.
+ *
+ * A *position* is the epoch of the last primary that wrote, and an offset. A set's `floor` is a position that
+ * all its nodes have reached. It is empty until the first primary takes writes, and after an accepted loss.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"

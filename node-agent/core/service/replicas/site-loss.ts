@@ -1,7 +1,13 @@
 /**
- * What the loss of the primary's site would do to a service with replicas, as a node of any site knows it:
- * from the configuration, the newest in-sync set, and what each other site says of itself (`readiness.ts`).
- * Informational only: no right depends on it.
+ * Predicts what the loss of the primary's site would do to a service with replicas. The status shows the
+ * result, and `site-watch.ts` raises an alert from it.
+ *
+ * Any node of any site can answer, from three sources: whether the configuration allows a failover at all,
+ * whether the in-sync set (the nodes with every acknowledged write) has a node at another site, and whether
+ * that site has recently said that it would take over (`readiness.ts`). The outcome is `survived` only if all
+ * three agree. A missing report gives `unknown`.
+ *
+ * No failover depends on this, so a mistake here gives a wrong forecast and nothing worse.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { namesOf } from "../../../../protocol/proof-sheet/grade.ts"
@@ -78,22 +84,25 @@ function outcomeOf(
   const { config } = node
   const outcome = "not-survived"
   const limit = siteLossLimit(config, service)
+  // The configuration alone rules it out.
   if (limit !== undefined) return { outcome, cause: limit, reason: limitTexts[limit] }
   if (lost === undefined) return { outcome, cause: "no-primary", reason: "no primary is known yet" }
   const others = sitesOfTicket(node, service.ticket).filter((site) => site !== lost)
   const [first, ...more] = others.filter((site) => hasDataAt(node, service, site))
+  // No other site has an in-sync node.
   if (first === undefined) return withoutData(node, service, lost)
   const outcomes = [outcomeAt(node, service, { site: first, lost }, now)].concat(
     more.map((site) => outcomeAt(node, service, { site, lost }, now)),
   )
   // A site that could run any service of the ticket claims it, whether or not it starts this one.
-  const rivals = othersOnTicket(config, service)
+  const sharing = othersOnTicket(config, service)
   const mayClaim = (each: Survived | NotSurvived) =>
-    each.outcome !== outcome || rivals.length > 0 || each.cause === "stopped" || each.cause === "manual"
+    each.outcome !== outcome || sharing.length > 0 || each.cause === "stopped" || each.cause === "manual"
   const found = outcomes.find(mayClaim) ?? outcomeAt(node, service, { site: first, lost }, now)
-  const bare = others.filter((site) => !hasDataAt(node, service, site))
-  if (found.outcome !== "survived" || rivals.length === 0 || bare.length === 0) return found
-  const reason = `${bare.join(" or ")} is not in sync, and may take the ticket for ${rivals.join(", ")}`
+  const outOfSync = others.filter((site) => !hasDataAt(node, service, site))
+  if (found.outcome !== "survived" || sharing.length === 0 || outOfSync.length === 0) return found
+  // A site without the data may win the ticket for another service, and this one would then stay down.
+  const reason = `${outOfSync.join(" or ")} is not in sync, and may take the ticket for ${sharing.join(", ")}`
   return { outcome, cause: "ticket-shared", reason }
 }
 
@@ -117,13 +126,16 @@ function outcomeAt(
   const { config, self } = node
   const reported =
     site === self.site ? readinessHere(node, service, now) : readinessAt(node, service, site, now)
+  // The site says itself why it would not take over.
   if (reported?.kind === "unready")
     return described(node, reported, reported.cause === "primary-unheard" && site === self.site ? lost : site)
   const nodes = stillInSync(node, service, reported)
+  // The witness has voted for the ticket recently, so a successor must wait for that vote to expire.
   const isAwake =
     (reported?.kind === "ready" && reported.isAwake) ||
     (lost === self.site && mayBeAwake(node, service.ticket, now))
   const time = siteTakeoverOf(node, service, now, isAwake)?.within
+  // Its report is missing or outdated.
   if (reported?.kind !== "ready" || nodes.length === 0 || time === undefined)
     return described(
       node,
@@ -131,6 +143,7 @@ function outcomeAt(
       site,
     )
   const hindrance = failoverHindrance(node, service, newestSet(node, service)?.nodes[0], nodes)
+  // The cluster would fail over, but a database instance has reported a problem.
   if (hindrance !== undefined)
     return { outcome: hindrance.outcome, reason: hindrance.reason, cause: "replica-fault", about_site: site }
   return {

@@ -1,7 +1,14 @@
 /**
- * Alerts operators when a service with replicas would not survive the loss of its site, and when its writes
- * wait for a node that cannot leave the in-sync set (SPEC RS24). The primary's node reports this. A new
- * primary does not know what the old one reported, so it reports the current state once.
+ * Raises and ends two alerts about a service with replicas at several sites:
+ *
+ * - *Exposed*: it is meant to survive the loss of the primary's site, and now would not (`site-loss.ts`).
+ * - *Stalled*: its writes hang. A failed replica at another site is `leaving` the in-sync set, but the
+ *   primary must wait for it until a majority of the ticket's voters has stored that. Otherwise the other
+ *   site could promote it without the latest writes (SPEC RS24).
+ *
+ * The primary's node raises both. A new primary does not know what the old one reported, so it reports once
+ * whether the service is exposed. This file only observes: a mistake gives a wrong alert, and changes no
+ * decision.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { isWitnessVoter } from "../../../../protocol/configuration/votes.ts"
@@ -60,6 +67,7 @@ export function watchSites(step: ServiceStep): void {
   for (const service of node.config.services) {
     if (service.replicas !== true) continue
     const before = node.siteWatches?.get(service.name)
+    // The service concerns only this site.
     if (before === undefined && service.otherSites === undefined && !needsTicket(node, service.ticket))
       continue
     const watch = {
@@ -81,6 +89,7 @@ function isSame(a: SiteWatch, b: SiteWatch): boolean {
   )
 }
 
+/** Tracks whether the in-sync set spans several sites, and since when, for the status. */
 function watchSpread(
   node: ServiceState,
   service: ServiceConfig,
@@ -113,6 +122,7 @@ function watchStall(
   return { stalledAt, isStalled }
 }
 
+/** Returns whether the service is exposed. Undefined if this node does not know what was last reported. */
 function watchExposure(
   step: ServiceStep,
   service: ServiceConfig,
@@ -120,6 +130,7 @@ function watchExposure(
 ): boolean | undefined {
   const { node, now } = step
   const wasExposed = before === undefined && service.otherSites === undefined ? false : before?.isExposed
+  // This node is not the primary, so the alert is up to another one.
   if (node.activations.get(service.name)?.phase !== "running")
     return service.otherSites === undefined && wasExposed === false ? false : undefined
   const loss = service.otherSites && siteLossOf(node, service, now)

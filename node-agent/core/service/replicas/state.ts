@@ -1,4 +1,19 @@
-/** The state of this node's own instance of a service with replicas (SPEC RS). */
+/**
+ * What a node remembers about its own instance of a service with replicas (SPEC RS). `instance.ts` acts on
+ * it.
+ *
+ * Nothing is decided here, and none of it has to survive a restart: a restarted agent has lost the primary
+ * role, and reads the in-sync set from its disk. Flight records contain these fields, so their names are
+ * fixed. Terms:
+ *
+ * - The *in-sync set* lists the nodes that have every acknowledged write. The primary *waits for* them at
+ *   each commit. A set is *in effect* once the driver has seen that happen, and they have all earlier writes.
+ * - An *activation* is one assignment of the primary role, identified by its *epoch*. The primary is *open*
+ *   once all in-sync nodes have its first write.
+ * - A *position* is the epoch of the last primary that wrote to the data, and an offset such as an LSN.
+ * - A *mark* (high-water mark) is a position that the primary and all nodes that it waited for had on disk.
+ * - The *control process* is the part of the agent that runs the database's driver.
+ */
 import type { Instant, NodeId, ServiceName, WallTime } from "../../../../protocol/units.ts"
 import type { ReplicaReport } from "../../replicated/messages.ts"
 import type {
@@ -27,7 +42,7 @@ export interface Instance {
   readonly fork?: Position | undefined
   /** As primary: the replicas that writes have to wait for. */
   readonly waits: Waits | undefined
-  /** As primary: the latest set in force, and the position that all its nodes have reached. */
+  /** As primary: the latest set in effect, and the position that all its nodes have reached. */
   readonly proven: { readonly set: string; readonly position: Position } | undefined
   /** As primary: its current write position. */
   readonly offset: number
@@ -54,6 +69,7 @@ export interface Instance {
   readonly isMaintained?: boolean
 }
 
+/** The comparison of a replica's data with the marks, which decides whether it may be replaced. */
 export interface Inspection {
   /** The activation of the primary. */
   readonly epoch: string
@@ -86,6 +102,7 @@ export interface SiteWatch {
  */
 export type Redundancy = "in-sync" | "alone" | "too-small"
 
+/** How one replica keeps up with the primary (`lag.ts`). */
 export interface Lag {
   /** Offsets of the primary that the replica has yet to confirm, the oldest first. */
   readonly samples: readonly { readonly offset: number; readonly at: Instant }[]
@@ -99,18 +116,23 @@ export interface Lag {
   readonly failures: readonly Instant[]
 }
 
+/** The in-sync set that was last delivered to this primary, as the order that its instance gets. */
 export interface Waits {
   /** The activation of the primary. */
   readonly epoch: string
+  /** The number of the set. */
   readonly set: string
+  /** Copied from the set into each mark. Marks of different histories cannot be compared. */
   readonly history: number | undefined
+  /** The nodes that are in sync, joining or leaving, including the primary. */
   readonly nodes: readonly NodeId[]
-  /** Those of `nodes` that the instance is not told to wait for (SPEC RS40). */
+  /** Those of `nodes` that do not replicate. The primary acknowledges nothing instead (SPEC RS40). */
   readonly detached: readonly NodeId[]
   /** Replicas that have to be in sync before it acknowledges any write. */
   readonly missing: number
   /** The state of the in-sync set that was last reported to operators. */
   readonly company: Redundancy
+  /** The control process has been given this order. */
   readonly isOrdered: boolean
   /** What its data must reach to be promoted. */
   readonly needed?: Position | undefined

@@ -1,4 +1,16 @@
-/** The status of the instances of a service with replicas. */
+/**
+ * Builds the part of `quorumbeat status` that describes a service with replicas: each instance's role,
+ * whether it is in the in-sync set (the nodes that have every acknowledged write), and why writes or a
+ * promotion wait.
+ *
+ * Nothing is promoted or replaced because of this. But operators choose from it which data to keep, so it
+ * must not claim more than is known. It shows no node as in sync if the set is about another data directory,
+ * if a forced quorum may have missed a newer set, or if both sides of a forced quorum may have taken writes.
+ *
+ * A *mark* (high-water mark) is a position that all in-sync nodes are known to have had on disk. Data that
+ * ends before it was rolled back. The mark's `history` rises whenever an operator accepts a loss. The field
+ * names below are those of the JSON output.
+ */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { ticketMajority } from "../../../../protocol/configuration/votes.ts"
@@ -90,18 +102,18 @@ export function replicationStatus(
   const missing = set === undefined ? 0 : missingReplicas(service, set)
   const isWaiting = missing > 0 && primaryHere(node, service, record)?.isOpen === true
   const awaited = isWithoutTicket(node, service) ? [] : unheardSites(node, service)
-  const proof = proofStatus(node, service, record)
+  const marks = markStatus(node, service, record)
   const replicas = replicasOf(node, service, record, set)
   const loss = siteLossOf(node, service, now)
-  const isForked = proof.forked_on !== undefined
+  const isForked = marks.forked_on !== undefined
   return {
     replicas: isForked ? replicas.map(afterFork) : replicas,
-    ...proof,
+    ...marks,
     last_primary: set?.nodes[0] && nameOf(node, set.nodes[0]),
     writes_wait_for: isWaiting ? missing : undefined,
     stalled: stallOf(node, service),
     awaited_sites: awaited.length > 0 ? awaited : undefined,
-    needs_decision: awaited.length > 0 && hasTooFewWords(node, service, awaited) ? true : undefined,
+    needs_decision: awaited.length > 0 && hasTooFewSetReports(node, service, awaited) ? true : undefined,
     site_loss: isForked && loss ? undecided(loss) : loss,
   }
 }
@@ -123,7 +135,8 @@ function undecided({ site, synchronous }: SiteLoss): SiteLoss {
   }
 }
 
-function proofStatus(
+/** With a primary: whether a rollback would be noticed. Without one: how far writes were acknowledged. */
+function markStatus(
   node: ServiceState,
   service: ServiceConfig,
   record: ServiceRecord,
@@ -147,8 +160,9 @@ function proofStatus(
 }
 
 /**
- * Whether the mark is of a later history than the set, with the leap of a force between their quorum epochs
- * (SPEC FQ3). Half a leap is enough, because the absent nodes may have counted on before the set was made.
+ * Whether the mark was made under a forced quorum that the set knows nothing of. A force raises the quorum
+ * epoch by `epochLeap` (SPEC FQ3), so it shows as a gap between the two. Half a leap is enough, because the
+ * absent nodes may have counted on before the set was made.
  */
 function isOfUndoneForce(mark: HighWaterMark, set: InSyncSet | undefined): boolean {
   if (set?.history === undefined || mark.history <= set.history) return false
@@ -175,7 +189,15 @@ function dataOf(
   return { position: positionText(node, service, position), ...(flaw && { flaw }) }
 }
 
-function hasTooFewWords(node: ServiceState, service: ServiceConfig, awaited: readonly SiteId[]): boolean {
+/**
+ * Whether waiting is pointless: all awaited sites answer, but a majority of the ticket's voters cannot name
+ * the newest in-sync set, because they have lost their state or never stored one.
+ */
+function hasTooFewSetReports(
+  node: ServiceState,
+  service: ServiceConfig,
+  awaited: readonly SiteId[],
+): boolean {
   const areHeard = awaited.every(
     (site) => node.sites.get(site)?.reported === true && node.sites.get(site)?.silent === false,
   )

@@ -1,8 +1,17 @@
 /**
  * Notices and repairs a `synchronous_standby_names` that was changed by hand (SPEC PG12).
  *
- * In such a *gap* the primary may have acknowledged writes that an in-sync node lacks. Restoring the setting
- * is not enough, so the repair goes through the steps of PG1, after which every awaited standby has all WAL.
+ * The cluster promotes any in-sync standby without asking the old primary, because commits wait for all of
+ * them. `ALTER SYSTEM`, or an older copy of `postgresql.auto.conf`, can silently end that. In such a *gap*
+ * the primary may acknowledge writes that an in-sync node lacks. So each health check compares the file and
+ * the server's running value with what the agent has ordered.
+ *
+ * Restoring the setting is not enough, because the standbys may still lack the commits of the gap. The repair
+ * therefore blocks commits (the phase `held`), names the standbys again, and waits until they confirm a new
+ * write (`waiting.ts`). Until then the status calls the primary unsafe, and `complete`, the list of standbys
+ * known to have every acknowledged write, is empty. That makes a later rewind save all of this node's data.
+ *
+ * This shortens a gap but cannot prevent it: a failover before the end of the repair can lose writes.
  */
 import { isSameData } from "../../../../protocol/canonical.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
@@ -44,13 +53,16 @@ export class CommitGuard {
    */
   settingsIn(text: string): AgentSettings {
     const found = readAgentSettings(text)
+    // The agent's lines are as it wrote them.
     if (isIntact(text)) {
       const { pid } = this.#instance
       this.#last = pid === undefined ? undefined : { pid, settings: found }
       return found
     }
     const last = this.knowsServer ? this.#last?.settings : undefined
+    // The agent has never run this server, so there is nothing to restore.
     if (last === undefined && !isManaged(text)) return found
+    // A standby has acknowledged nothing, so there is no gap.
     if (last?.phase === "replica") return last
     this.#noteGap()
     // With an empty `complete`, all data is saved before a rewind (SPEC PG4).
@@ -73,15 +85,18 @@ export class CommitGuard {
     const text = this.#instance.settingsText
     const { waitsFor: inFile } = this.settingsIn(text)
     const waitsFor = this.ordered ?? inFile
+    // The file is well-formed but names other standbys: an older copy was put back.
     if (!isSameData(inFile, waitsFor)) {
       this.#noteGap()
       this.#instance.change({ phase: "held", waitsFor, complete: [] })
     }
-    // After a reload the value may differ for a moment.
+    // After a reload the value may differ for a moment, so it counts only if two checks in a row see it.
     const differs = !this.isWaiting && running !== awaitedIn(text)
     if (differs && this.#differed) this.#noteGap()
     this.#differed = differs
     if (!isIntact(text)) this.#instance.change({})
+    // There is nothing to repair, or a change of standbys is under way. If that leaves a gap, a later check
+    // acts.
     if (!this.#hasGap || this.isWaiting) return
     this.#repair = new AbortController()
     const { signal } = this.#repair

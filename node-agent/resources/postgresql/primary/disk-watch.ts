@@ -1,6 +1,12 @@
 /**
- * Notices a primary whose WAL disk hangs (SPEC PG20). Such a server still answers queries from its cache,
- * while every commit waits.
+ * Notices a primary whose WAL disk hangs (SPEC PG20).
+ *
+ * Such a server still answers queries from its cache, so an ordinary health check passes while every commit
+ * waits. This check fails if some process has been writing WAL at every look for `stallMin`, and the flush
+ * LSN has not moved. An idle server has no such process, and a slow disk still moves the LSN.
+ *
+ * The cluster then treats the primary as failed. A false alarm costs a needless failover but no acknowledged
+ * write, because only an in-sync standby is promoted.
  */
 import { type AdjustedInstant, elapsed } from "../../../../protocol/units.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
@@ -20,6 +26,7 @@ export class DiskWatch {
   /** Returns the reason if the disk hangs. */
   async check(instance: Instance): Promise<string | undefined> {
     const [[position] = []] = await instance.query(query)
+    // The disk has made progress, or a write has begun or ended, so the time starts again.
     if (position !== this.#stall?.position)
       this.#stall = position === undefined ? undefined : { position, since: monotonicNow() }
     const limit = Math.max(stallMin, instance.options.config.monitorTimeout)

@@ -1,8 +1,14 @@
 /**
- * Watches the settings with which a commit does not wait or does not survive a crash (SPEC PG12).
+ * Watches the settings with which a commit does not wait for the standbys, or does not survive a crash:
+ * `synchronous_commit`, `fsync` and `full_page_writes` (SPEC PG12).
  *
- * The command line fixes them only for a server that the agent has started, and defaults of a database or a
- * role override even the command line. They are the operator's decision, so they are reported, not changed.
+ * The promise that a failover loses no acknowledged write depends on them. The agent's command line fixes
+ * them only for a server that the agent has started, and defaults of a database or a role override even the
+ * command line. They are the operator's decision, so they are reported, not changed: the status and the
+ * forecast call such a primary unsafe. Nothing else is decided here.
+ *
+ * A session keeps the default that it started with. So the warning stays after a weak default is removed,
+ * until the sessions of that time have ended. A session's own `SET` cannot be seen.
  */
 import type { Instance } from "../instance.ts"
 import { literal } from "../session.ts"
@@ -61,6 +67,7 @@ export class Durability {
     defaults: readonly (readonly string[])[],
   ): Promise<Weakness | undefined> {
     const [[, , object, value = ""] = [], ...others] = defaults
+    // A database or a role has a weak default.
     if (object !== undefined) {
       const more = others.length === 0 ? "" : ` (and ${others.length} more: \\drds in psql)`
       return {
@@ -77,6 +84,7 @@ export class Durability {
         return inFiles("synchronous_commit", commit, "commits do not wait for the replicas")
       this.#instance.close()
     }
+    // The settings are fine now, but sessions may have begun under a weak default.
     return await this.#oldSessions()
   }
 

@@ -1,10 +1,22 @@
 /**
- * Promotes a standby (SPEC RS8, RS9). A primary that was started outside the cluster is adopted in the same
- * way, without a restart.
+ * Promotes a standby that the cluster has chosen as the primary (SPEC RS8, RS9). A primary that was started
+ * outside the cluster is adopted in the same way, without a restart.
  *
- * A standby is always set to wait for a synchronous standby that does not exist, so the new primary at first
- * acknowledges no commit, not even to a local client. It writes the epoch of its activation, and opens once
- * all its synchronous standbys have that write.
+ * After a plain `pg_promote()`, a server may acknowledge commits before any standby follows it, and a second
+ * failure would lose them. So promotion and *opening* are separate steps:
+ *
+ * 1. Every standby is set to wait for a synchronous standby that does not exist. So when its recovery ends
+ *    (`recovery-end.ts`), it acknowledges no commit, not even to a local client. An adopted primary gets the
+ *    same setting first.
+ * 2. It writes its *epoch*, the number that the cluster gave this promotion, into the database. From then on
+ *    its data ranks above that of every earlier primary.
+ * 3. It waits until all standbys of the in-sync set have that write, and so everything before it, including
+ *    commits that were in flight when the old primary ended.
+ * 4. Only then does `synchronous_standby_names` name the real standbys: the server is *open*.
+ *
+ * If any step fails, the server has acknowledged nothing since step 1, so no write is lost when another node
+ * is promoted instead. Step 1 happens only while the node has the *right* to run the service: its leases on
+ * membership, quorum and ticket last until `rightUntil`.
  */
 
 import type { AdjustedInstant } from "../../../../protocol/units.ts"
@@ -43,10 +55,12 @@ export async function promote(
     if (problems.length > 0) throw new Error(problems.join("; "))
   }
   const replay = await instance.within("the first query", signal, () => replayIfAnswered(instance))
+  // `replay` is undefined if the standby accepts no connections. Its settings are then checked afterwards.
   if (replay !== undefined) await checkSettings()
   // Connect before the promotion, because clients have to wait for this session's first write.
   let session = replay && instance.connect()
   try {
+    // A running primary is adopted: `held` makes its commits wait. A restart of a standby breaks the session.
     if (replay?.isStandby === false) await withRight(() => instance.change({ phase: "held" }))
     else if (await endRecovery(instance, { epoch, reported, withRight }, replay, signal)) session?.close()
     if (replay === undefined) await checkSettings()
@@ -57,6 +71,7 @@ export async function promote(
   }
 }
 
+/** Steps 2 to 4. */
 async function open(instance: Instance, epoch: string, session: Session, signal: AbortSignal): Promise<void> {
   // Promotion has removed `standby.signal`. After a crash the server must restart as a standby, not as a
   // primary that exposes writes which no other node has.
@@ -80,6 +95,8 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
     await untilStandbysHaveAll(instance, signal)
     const { waitsFor } = instance.settings()
     instance.change({ phase: "open", source: "", complete: waitsFor })
+    // With `alone = "wait"` and too few standbys, no commit is acknowledged, so this write would wait
+    // forever.
     if (waitsFor.includes(missing)) await write.withdraw()
     else await write.acknowledged()
     removePassfile(instance)

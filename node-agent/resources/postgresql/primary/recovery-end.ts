@@ -1,4 +1,19 @@
-/** Ends a standby's recovery without SQL, and verifies that it has replayed all its WAL (SPEC PG8, PG9). */
+/**
+ * Ends a standby's recovery, and verifies that it has replayed all its WAL (SPEC PG8, PG9).
+ *
+ * A standby confirms a commit once it has flushed the WAL, so acknowledged writes may not be replayed yet.
+ * PostgreSQL normally replays them when it is promoted. But if it meets a recovery target or an unreadable
+ * record, it starts its new timeline there, and the rest is lost without an error. So this code:
+ *
+ * 1. reads where the WAL ends, and refuses if that is less than the cluster chose this node for;
+ * 2. records that end on disk (`promise`), so that the check survives a crash of the agent;
+ * 3. promotes as `pg_ctl promote` does, with a file and a signal, because a standby may accept no
+ *    connections;
+ * 4. checks that the new timeline begins at or after the recorded end.
+ *
+ * The server acknowledges no commit until `promotion.ts` opens it, which does not happen if this throws. So a
+ * short recovery fails the promotion, and no other node's data is replaced from this one.
+ */
 import { existsSync } from "node:fs"
 import { join } from "node:path"
 import { elapsed } from "../../../../protocol/units.ts"
@@ -8,14 +23,14 @@ import { removeOwned, touchOwned } from "../owner.ts"
 import { signalProcess, signalServer } from "../server.ts"
 import { Refused } from "../session.ts"
 import { readControlFile } from "../standby/control-file.ts"
-import { checkPromotion } from "../standby/position.ts"
+import { promotionLoss, showPromotionLoss } from "../standby/position.ts"
 import { endReaders, type Replay } from "../standby/replay.ts"
 import { promise } from "../standby/timelines.ts"
 import { endOf, formatPosition } from "../standby/wal.ts"
 import { until } from "../until.ts"
 
 /** Time in ms between attempts to remove what delays the end of recovery. */
-const urgeInterval = 50
+const retryInterval = 50
 /** A server exits at each change of the primary's limits that it has not replayed yet. */
 const restartsMax = 3
 
@@ -23,7 +38,10 @@ export interface Promotion {
   readonly epoch: string
   /** The offset because of which the cluster chose this node. 0 if this process has reported none. */
   readonly reported: number
-  /** Runs `action` as soon as the node has the right to promote, with no `await` in between (SPEC H6). */
+  /**
+   * Runs `action` as soon as the node's leases allow it to be the primary, with no `await` between the check
+   * and the action (SPEC H6).
+   */
   readonly withRight: (action: () => void) => Promise<void>
 }
 
@@ -37,6 +55,7 @@ export async function endRecovery(
   const { lineage } = await instance.within("reading the WAL", signal, (own) =>
     instance.wal.read(replay?.replayed ?? 0, own),
   )
+  // WAL has disappeared since this node reported its position.
   if (endOf(lineage) < reported) {
     const [found, expected] = [endOf(lineage), reported].map(formatPosition)
     throw new Error(`the WAL ends at ${found}, but reached ${expected} when this node was chosen`)
@@ -57,30 +76,32 @@ export async function endRecovery(
         signalServer(instance.data, "SIGUSR1")
       })
       needsRestart = !(await instance.within("the end of recovery", signal, (own) =>
-        urge(instance, trigger, own),
+        untilPromoted(instance, trigger, own),
       ))
     } finally {
       // The file would promote the server again after the crash of a backend.
       removeOwned(instance.owner, trigger)
     }
+    // The server has exited, as a standby does when the primary had raised a limit such as `max_connections`.
     if (needsRestart && restarts < restartsMax) continue
     if (needsRestart)
       throw new Error(`the server exited during its promotion; see ${instance.installation.log}`)
-    const loss = checkPromotion(instance, instance.wal.history())
-    if (loss !== undefined) throw new Error(loss)
+    const loss = promotionLoss(instance, instance.wal.history())
+    showPromotionLoss(instance, loss)
+    if (loss !== undefined) throw new Error(loss.reason)
     return restarts > 0 || replay?.target !== undefined
   }
 }
 
 /** Returns `true` once the server is a primary that accepts connections, and `false` if it has exited. */
-async function urge(instance: Instance, trigger: string, signal: AbortSignal): Promise<boolean> {
-  let urgedAt = monotonicNow()
+async function untilPromoted(instance: Instance, trigger: string, signal: AbortSignal): Promise<boolean> {
+  let triedAt = monotonicNow()
   let isEndingReaders = false
   return await until(signal, async () => {
     if (!instance.isRunning) return false
     if (readControlFile(instance.data).state === "production" && (await isPrimary(instance))) return true
-    if (elapsed(urgedAt, monotonicNow()) < urgeInterval) return undefined
-    urgedAt = monotonicNow()
+    if (elapsed(triedAt, monotonicNow()) < retryInterval) return undefined
+    triedAt = monotonicNow()
     // A server that is still starting misses the first signal. One that has taken it may go back to sleep for
     // `wal_retrieve_retry_interval`, so it gets the signal with which the postmaster wakes it.
     if (existsSync(trigger)) signalServer(instance.data, "SIGUSR1")

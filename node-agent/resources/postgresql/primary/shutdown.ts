@@ -1,9 +1,14 @@
 /**
- * Shuts a primary down cleanly (SPEC RS14): clients are disconnected, and the successor receives all WAL.
+ * Shuts a primary down cleanly for a switchover (SPEC RS14): clients are disconnected, and the successor
+ * receives all WAL. The old primary can then follow it without a rewind.
  *
- * PostgreSQL would wait for every standby to confirm and for the archiver to finish. This code waits only for
- * the in-sync set, which contains the successor. Other standbys and consumers may be slow or stalled, and the
- * successor archives what is left (SPEC PG13).
+ * This is PostgreSQL's fast shutdown, cut short. PostgreSQL would wait for every standby to confirm and for
+ * the archiver to finish, while no client can write. This code waits only for the shutdown checkpoint and for
+ * the *in-sync* standbys, those that commits wait for, which include the successor. Other standbys and
+ * consumers may be slow or stalled, and the successor archives what is left (SPEC PG13).
+ *
+ * No timeout here can lose an acknowledged write, because each in-sync standby had it before it was
+ * acknowledged. A standby that is late misses only WAL that no client was promised, such as the checkpoint.
  */
 import { readStat } from "../../../host/programs/processes.ts"
 import type { Instance } from "../instance.ts"
@@ -33,12 +38,15 @@ export async function shutDownCleanly(instance: Instance, signal: AbortSignal): 
   const timeout = AbortSignal.timeout(confirmTimeout)
   const grace = AbortSignal.timeout(othersTimeout)
   await until(signal, () => {
+    // The server has finished by itself.
     if (!instance.isRunning) return true
+    // The shutdown checkpoint is not written yet.
     if (!instance.isComplete) {
       // Repeated, because a walsender whose client does not read blocks again when it reports the signal.
       if (grace.aborted) for (const [pid] of others) signalPid(instance.data, Number(pid), "SIGTERM")
       return undefined
     }
+    // A walsender exits once its standby has confirmed all WAL.
     const late = unconfirmed().map(([, name]) => name)
     if (timeout.aborted && late.length > 0)
       instance.options.printed(`the last writes were not confirmed in time by ${late.join(" and ")}`)

@@ -1,10 +1,21 @@
 /**
- * Changes the synchronous standbys of a primary (SPEC PG1).
+ * Changes the synchronous standbys of a primary, and returns only when the change has taken effect
+ * (SPEC PG1).
  *
- * A reload does not take effect immediately: PostgreSQL's processes read the settings one by one, and while
- * the checkpointer is busy a commit is acknowledged without any standby. So this code observes the effect. It
- * first names a standby that cannot exist and checks that a write blocks. From then on no commit is
- * acknowledged until the server waits for exactly the right standbys.
+ * The cluster counts a node as in sync, and may promote it, once this code says that commits wait for it.
+ * Setting `synchronous_standby_names` and reloading does not prove that: PostgreSQL's processes read the
+ * settings one by one, and while the checkpointer is busy a commit is acknowledged without any standby. So
+ * this code observes the effect with a write of its own:
+ *
+ * 1. It names a standby that cannot exist (the phase `held`), and checks that the write blocks and that no
+ *    walsender counts as synchronous. From then on no commit is acknowledged under the old setting.
+ * 2. It names the real standbys (the phase `open`), and waits until the write is acknowledged. WAL is
+ *    sequential, so they then have every earlier commit too.
+ *
+ * Removing a standby needs only step 2, because the old setting already waits for all that remain.
+ *
+ * `waitsFor` lists the synchronous standbys, and `complete` those that are known to have every acknowledged
+ * write. `missing` is a name that no standby has. It blocks all commits while too few are in sync.
  */
 import { missing } from "../agent-settings.ts"
 import type { Instance } from "../instance.ts"
@@ -30,6 +41,7 @@ export async function waitFor(
   signal: AbortSignal,
 ): Promise<void> {
   const { phase, waitsFor, complete = [] } = instance.settings()
+  // A standby acknowledges nothing. The list takes effect when it is promoted and opened.
   if (phase === "replica") return instance.write({ waitsFor: replicas })
   const next = { waitsFor: replicas, complete: complete.filter((name) => replicas.includes(name)) }
   if (replicas.includes(missing)) {
@@ -39,7 +51,8 @@ export async function waitFor(
     await untilStandbysHaveAll(instance, signal)
     return await write.withdraw()
   }
-  // A call that was cancelled may have named a standby without observing the effect.
+  // No standby is added, so step 2 is enough. `complete` is checked too, because a call that was cancelled
+  // may have named a standby without observing the effect.
   if (phase === "open" && replicas.every((name) => waitsFor.includes(name) && complete.includes(name))) {
     instance.change(next)
     await new Write(instance, instance.connect(), probe, signal).acknowledged()
