@@ -24,6 +24,7 @@ import {
 import {
   type Certificate,
   type CertificateFiles,
+  chainFaultOf,
   ensurePinnedCertificate,
   faultOf,
   readCertificate,
@@ -176,7 +177,7 @@ function operatorFilesIn(values: Values<typeof serveOptions>): CertificateFiles 
 
 function readOperatorCertificate(files: CertificateFiles, url: string): Certificate {
   const read = valid(readCertificate(files))
-  const fault = faultOf(read.leaf, hostOf(url))
+  const fault = faultOf(read.leaf, hostOf(url)) ?? chainFaultOf(read)
   if (fault !== undefined) warn(`${files.certificate}: the certificate ${fault}, so nodes will refuse it`)
   return read
 }

@@ -50,7 +50,11 @@ export class CertificateWatch {
     const expiry = inspected.value
     const untilWarning = expiry === undefined ? Number.POSITIVE_INFINITY : expiry.warnFrom - wallNow()
     this.#report(expiry !== undefined && untilWarning <= 0 ? warningOf(expiry) : undefined)
-    this.#checkAfter(untilWarning <= 0 ? intervals.short : Math.min(untilWarning, intervals.usual))
+    if (expiry === undefined || untilWarning > 0)
+      return this.#checkAfter(Math.min(untilWarning, intervals.usual))
+    // A certificate is still valid during the second that it names.
+    const untilExpired = Math.max(expiry.expiresAt - wallNow(), 0) + 1_000
+    this.#checkAfter(Math.min(untilExpired, intervals.short))
   }
 
   #report(warning: string | undefined): void {

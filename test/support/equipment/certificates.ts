@@ -65,6 +65,26 @@ export class Authority {
     return { cert: readFileSync(own("pem"), "utf8"), key: readFileSync(own("key"), "utf8") }
   }
 
+  /** An authority that this one has signed. With -1 `days` it has expired. */
+  intermediate(name: string, days = 365): Authority {
+    const lower = new Authority(this.#directory, name)
+    const own = ["-CA", this.file, "-CAkey", this.#path("key"), "-CAcreateserial", "-days", String(days)]
+    writeFileSync(lower.#path("extensions"), "basicConstraints=critical,CA:TRUE\n")
+    openssl("req", "-new", "-key", lower.#path("key"), "-subj", `/CN=${name}`, "-out", lower.#path("request"))
+    openssl(
+      "x509",
+      "-req",
+      ...own,
+      "-in",
+      lower.#path("request"),
+      "-extfile",
+      lower.#path("extensions"),
+      "-out",
+      lower.file,
+    )
+    return lower
+  }
+
   #path(ending: string): string {
     return join(this.#directory, `${this.#name}.${ending}`)
   }

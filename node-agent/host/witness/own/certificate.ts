@@ -56,10 +56,48 @@ export function readCertificate(files: CertificateFiles): Result<Certificate, st
 
 /** Why a client that knows the certificate's CA would refuse it for `host`. */
 export function faultOf(leaf: X509Certificate, host: string): string | undefined {
-  if (leaf.validToDate.getTime() < wallNow()) return `expired on ${leaf.validToDate.toISOString()}`
-  if (leaf.validFromDate.getTime() > wallNow())
-    return `is not valid before ${leaf.validFromDate.toISOString()}`
-  return nameFaultOf(leaf, host)
+  return dateFaultOf(leaf) ?? nameFaultOf(leaf, host)
+}
+
+/**
+ * Why nodes will probably refuse the chain. It is not certain, because a node may trust an intermediate
+ * directly. `previous` is a certificate that nodes accept.
+ */
+export function chainFaultOf(certificate: Certificate, previous?: Certificate): string | undefined {
+  const issuers = issuersOf(certificate)
+  for (const issuer of issuers.filter(isIntermediate)) {
+    const fault = dateFaultOf(issuer)
+    if (fault !== undefined) return `has an intermediate certificate that ${fault}`
+  }
+  const neededIntermediate = previous !== undefined && issuersOf(previous).some(isIntermediate)
+  return neededIntermediate && issuers.length === 0
+    ? "comes without an intermediate certificate, unlike the previous one (expected the full chain)"
+    : undefined
+}
+
+/** The path from the leaf's issuer upwards, as far as the file has it. Valid certificates are preferred. */
+function issuersOf({ leaf, chain }: Certificate): readonly X509Certificate[] {
+  const blocks = chain.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
+  const others = blocks.slice(1).flatMap((block) => tryOr(() => [new X509Certificate(block)], []))
+  const path: X509Certificate[] = []
+  for (;;) {
+    const last = path.at(-1) ?? leaf
+    const found = others.filter((other) => !path.includes(other) && last.checkIssued(other))
+    const issuer = found.find((other) => dateFaultOf(other) === undefined) ?? found[0]
+    if (issuer === undefined) return path
+    path.push(issuer)
+  }
+}
+
+/** A root is its own issuer. */
+function isIntermediate(certificate: X509Certificate): boolean {
+  return !certificate.checkIssued(certificate)
+}
+
+function dateFaultOf({ validFromDate, validToDate }: X509Certificate): string | undefined {
+  if (validToDate.getTime() < wallNow()) return `expired on ${validToDate.toISOString()}`
+  if (validFromDate.getTime() > wallNow()) return `is not valid before ${validFromDate.toISOString()}`
+  return undefined
 }
 
 function nameFaultOf(leaf: X509Certificate, host: string): string | undefined {

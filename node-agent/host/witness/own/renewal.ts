@@ -6,8 +6,8 @@
  */
 import { ok, type Result } from "../../../../protocol/result.ts"
 import { elapsed } from "../../../../protocol/units.ts"
-import { monotonicNow } from "../../kernel/clock.ts"
-import { type Certificate, faultOf } from "./certificate.ts"
+import { monotonicNow, wallNow } from "../../kernel/clock.ts"
+import { type Certificate, chainFaultOf, faultOf } from "./certificate.ts"
 
 export interface RenewalOptions {
   readonly first: Certificate
@@ -43,6 +43,10 @@ export class CertificateRenewal {
     // If the current one has a fault too, the URL may name a proxy that does not check the name.
     if (fault !== undefined && fault !== faultOf(this.#current.leaf, host))
       return this.#refuse(`the new certificate ${fault}`)
+    // A doubtful chain is still better than a certificate that has expired.
+    const doubt = hasExpired(this.#current) ? undefined : chainFaultOf(loaded.value, this.#current)
+    if (doubt !== undefined)
+      return this.#refuse(`the new certificate ${doubt}; if that is intended, restart the witness`)
     this.#current = loaded.value
     return loaded.value
   }
@@ -52,6 +56,10 @@ export class CertificateRenewal {
     this.#refused = this.#found
     return undefined
   }
+}
+
+function hasExpired(certificate: Certificate): boolean {
+  return certificate.leaf.validToDate.getTime() < wallNow() || chainFaultOf(certificate) !== undefined
 }
 
 /** In ms. An attempt that fails writes files, so it is not repeated with each check. */

@@ -117,6 +117,24 @@ describe("[A16] the operator's certificate", () => {
     expect(warnings).toEqual([])
   })
 
+  const withChain = (issuer: Authority): ServerCertificate => {
+    const { cert, key } = issuer.issue("witness.test")
+    return { cert: cert + readFileSync(issuer.file, "utf8"), key }
+  }
+
+  it.each<[string, (root: Authority) => ServerCertificate]>([
+    ["an intermediate certificate that expired on", (root) => withChain(root.intermediate("old", -1))],
+    ["without an intermediate certificate", (root) => root.intermediate("next").issue("witness.test")],
+  ])("stays if the new chain comes with the warning %j", (reason, broken) => {
+    const { authority, write, warnings, checks } = served()
+    const sound = withChain(authority.intermediate("first"))
+    write(sound)
+    expect(checks(2)).toEqual([undefined, sound.cert])
+    write(broken(authority))
+    expect(checks(4).filter((each) => each !== undefined)).toEqual([])
+    expect(warnings).toEqual([expect.stringContaining(reason)])
+  })
+
   it.each<[string, (authority: Authority, first: ServerCertificate) => ServerCertificate]>([
     ["expected a certificate", (_, first) => ({ ...first, cert: "" })],
     ["chain cannot be used", (_, first) => ({ ...first, cert: first.cert + first.cert.slice(0, 200) })],
