@@ -11,6 +11,8 @@ export interface Caught {
   readonly by: string
   /** The violation. */
   readonly what: string
+  /** The seed that it took, if the listed one no longer shows the mutation. */
+  readonly laterSeed?: number
 }
 
 /** Number of seeds to try before a mutation is considered to have survived. */
@@ -34,21 +36,33 @@ export async function catchMutation(
     return what === undefined ? undefined : { by: `schedule ${shown.schedule}`, what }
   }
   if (shown.by === "drawn") {
-    const { seed } = shown
-    const run = () =>
-      engine.runSeed({ seed, duration: 60_000, table: engine.harshFaults, until: "violation" }).violations[0]
-    const what = orAssertion(run)
-    return what === undefined ? undefined : { by: `drawn seed ${seed}`, what }
+    const what = orAssertion(() => playSeed(engine, shown))
+    return what === undefined ? undefined : { by: `drawn seed ${shown.seed}`, what }
   }
-  const table = shown.faults === "harsh" ? engine.harshFaults : engine.basicFaults
   for (let count = 1; count <= atMost; count++) {
     const seed = shown.from + count - 1
-    const config = configOf(shown.layout)
-    const what = orAssertion(() => engine.runChaos({ config, seed, table, until: "violation" }).violations[0])
-    if (what !== undefined) return { by: `${count} seeds of ${shown.layout} from ${shown.from}`, what }
+    const what = orAssertion(() => playSeed(engine, { ...shown, from: seed }))
+    if (what === undefined) continue
+    const by = `${count} seeds of ${shown.layout} from ${shown.from}`
+    return seed === shown.from ? { by, what } : { by, what, laterSeed: seed }
   }
   return undefined
 }
+
+export type SeededRun = Extract<Mutation["shown"], { readonly by: "seeds" | "drawn" }>
+
+/** The first violation in the run of the listed seed, if any. */
+export function playSeed(engine: typeof schedulesModule, run: SeededRun): string | undefined {
+  const until = "violation"
+  if (run.by === "drawn")
+    return engine.runSeed({ seed: run.seed, duration: 60_000, table: engine.harshFaults, until })
+      .violations[0]
+  const table = run.faults === "harsh" ? engine.harshFaults : engine.basicFaults
+  return engine.runChaos({ config: configOf(run.layout), seed: run.from, table, until }).violations[0]
+}
+
+/** The message of a test whose mutation is caught, but no longer by the listed seed. */
+export const staleSeed = "`npm test` plays only the listed seed, so list this one as `from`"
 
 /** The violation. A failed assertion is one too, because it would have stopped the node. */
 function orAssertion(play: () => string | undefined): string | undefined {

@@ -6,6 +6,7 @@
 import { describe, expect, test } from "vitest"
 import { importPatched } from "../support/patched.ts"
 import { agesOf } from "./age/ages.ts"
+import { staleSeed } from "./catch.ts"
 import type * as chaosModule from "./corosync/chaos.ts"
 import { runCorosyncChaos, runFrozenHolder, runRestoredWitness } from "./corosync/chaos.ts"
 import { corosyncMutations } from "./corosync/mutations.ts"
@@ -215,12 +216,13 @@ describe("each rule is needed", () => {
     "without `$rule` something breaks",
     async ({ patches, cluster, run, from }) => {
       const engine = (await importPatched("test/simulation/corosync/chaos.ts", patches)) as typeof chaosModule
-      let broken: string | undefined
-      for (let seed = from; seed < from + 2_000 && broken === undefined; seed++) {
+      let showing: number | undefined
+      for (let seed = from; seed < from + 2_000 && showing === undefined; seed++) {
         const { violations, stuck } = engine[run ?? "runCorosyncChaos"]({ ...cluster, seed })
-        broken = violations[0] ?? stuck
+        if ((violations[0] ?? stuck) !== undefined) showing = seed
       }
-      expect(broken).toBeDefined()
+      expect(showing, "it survived").toBeDefined()
+      expect(showing, staleSeed).toBe(from)
     },
   )
 })

@@ -68,6 +68,33 @@ export function runRestoredWitness(options: ClusterOptions): Outcome {
   return { violations: world.violations, stuck: findStuck(world), log: world.log }
 }
 
+/**
+ * Three nodes are apart. Node 2 sees a lease of node 1, and loses the witness. The witness is restored from an older backup,
+ * and gives node 3 a lease with the same tag. Node 2 then claims that it has waited for that tag.
+ */
+export function runRepeatedTag(options: ClusterOptions): Outcome {
+  const world = new CorosyncWorld(options)
+  const [first, second, third] = [world.machine(1), world.machine(2), world.machine(3)]
+  world.run(10_000)
+  const { state } = world.witness
+  second.reachesWitness = false
+  third.reachesWitness = false
+  world.divide([0, 1, 2])
+  world.run(5_000)
+  world.powerOff(first)
+  second.reachesWitness = true
+  world.run(15_000)
+  second.reachesWitness = false
+  world.run(45_000)
+  world.witness.rollBack(state)
+  world.witness.accept()
+  third.reachesWitness = true
+  world.run(20_000 * world.chance())
+  second.reachesWitness = true
+  world.run(60_000)
+  return { violations: world.violations, stuck: undefined, log: world.log }
+}
+
 /** From the time at which a backup of the witness is chosen until the operator knows. */
 const acceptedWithin = 70_000
 

@@ -7,10 +7,10 @@ export interface CorosyncMutation {
   readonly rule: string
   readonly patches: readonly Patch[]
   readonly cluster: Omit<ClusterOptions, "seed">
-  /** The first seed that shows it. If the source changes, the next ones are tried as well. */
+  /** A seed that shows it. If it no longer does, the test finds the next one, and asks for it here. */
   readonly from: number
   /** Without it, random faults show the mutation. */
-  readonly run?: "runFrozenHolder" | "runRestoredWitness"
+  readonly run?: "runFrozenHolder" | "runRepeatedTag" | "runRestoredWitness"
 }
 
 const pair = { nodes: 2, algorithm: "ffsplit" } as const
@@ -78,7 +78,8 @@ export const corosyncMutations: readonly CorosyncMutation[] = [
     rule: "[QD8] a rival has waited for the ring that holds the lease",
     patches: [patch(leases, "if (hasWatched && waitedOut", "if (waitedOut")],
     cluster: { nodes: 3, algorithm: "lms" },
-    from: 117,
+    from: 6,
+    run: "runRepeatedTag",
   },
   {
     rule: "[QD8] after the witness has forgotten leases, they end before anything is claimed",

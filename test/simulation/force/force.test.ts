@@ -8,7 +8,6 @@ import { configOf } from "../../support/layouts.ts"
 import { namedEmergencies } from "../named-seeds.ts"
 import { World } from "../world/world.ts"
 import { drawEmergency, EmergencyRun, playEmergency, type Shape, shapes } from "./emergency.ts"
-import { forceMutations } from "./mutations.ts"
 
 function force(world: World, id: number, ...off: readonly number[]): string | undefined {
   world.command(id, { kind: "quorum-force", off: off.map(nodeId) })
@@ -30,13 +29,6 @@ describe.each(Object.keys(shapes) as Shape[])("%s", (shape) => {
     expect(playEmergency({ shape, reach: "all", reboot: "and-repeat" })).toBeUndefined()
   })
 })
-
-test.each(forceMutations)(
-  "[FQ3] [FQ4] [FQ6] [FQ10] nothing breaks in the emergency of $name",
-  ({ shown }) => {
-    expect(shown.by === "emergency" && playEmergency(shown.emergency)).toBeUndefined()
-  },
-)
 
 test("[FQ1] the command is refused unless it is needed and names exactly the silent nodes", () => {
   const { world } = new EmergencyRun({ shape: "three nodes", reach: "all" })

@@ -10,12 +10,12 @@ import { nodeId, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { accepted, parse, service, sitesOf, witness } from "../../support/config-builder.ts"
 import { configOf } from "../../support/layouts.ts"
-import type { Schedule } from "../schedules.ts"
+import { staleSeed } from "../catch.ts"
 import { World } from "../world/world.ts"
 import { caught } from "./catch.ts"
 import { everywhere, replicated, waiting } from "./chaos.ts"
 import { replicaMutations } from "./mutations.ts"
-import { inSyncWorld, replicaSchedules, runReplicaChaos, setIn } from "./schedules.ts"
+import { inSyncWorld, runReplicaChaos, setIn } from "./schedules.ts"
 import { ledger, setAt } from "./setup.ts"
 import { twoSites } from "./site-schedules.ts"
 
@@ -56,15 +56,10 @@ test.each([
   expect({ violations, stuck }).toEqual({ violations: [], stuck: undefined })
 })
 
-test.each<[string, Schedule]>(Object.entries(replicaSchedules))(
-  "nothing breaks in the schedule %s",
-  (_, { layout, config, play }) => {
-    expect(play(configOf(layout, config))).toBeUndefined()
-  },
-)
-
 test.each(replicaMutations)("without `$rule` something breaks", async (mutation) => {
-  expect(await caught(mutation), `${mutation.name} survived`).toBeDefined()
+  const found = await caught(mutation)
+  expect(found, `${mutation.name} survived`).toBeDefined()
+  expect(found?.laterSeed, staleSeed).toBeUndefined()
 })
 
 const written = (world: World): number => world.books.count(ledger)

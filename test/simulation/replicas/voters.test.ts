@@ -111,6 +111,6 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
 ]
 
 test.each(mutations)("without `%s`, %s fails", async (rule, schedule, patches) => {
-  const what = await caught({ name: rule, rule, patches, shown: { by: "schedule", schedule } })
+  const what = (await caught({ name: rule, rule, patches, shown: { by: "schedule", schedule } }))?.what
   expect(what).toBeDefined()
 })
