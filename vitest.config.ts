@@ -1,11 +1,14 @@
+import { availableParallelism } from "node:os"
+import { resolve } from "node:path"
 import { cloudflareTest } from "@cloudflare/vitest-plugin"
 import { defineConfig } from "vitest/config"
-import type { VitestPluginContext } from "vitest/node"
+import { ForksPoolWorker, type PoolRunnerInitializer, type VitestPluginContext } from "vitest/node"
 import { isLongRun } from "./test/support/long-run.ts"
-import { mayCreateNamespaces } from "./test/support/needs.ts"
+import { isOnPath, mayCreateNamespaces } from "./test/support/needs.ts"
 import { MixedOrder } from "./test/support/runner/mixed-order.ts"
 import { ownMachine, patientMachine } from "./test/support/runner/own-machine.ts"
 import { PlainLineReporter } from "./test/support/runner/plain-line-reporter.ts"
+import { leftOutBy, linesAbout, selectionOf } from "./test/support/runner/selection.ts"
 import { shared } from "./test/support/runner/shared-pool.ts"
 
 // Secrets of the Worker under test. Production sets the same names with `wrangler secret put`.
@@ -14,20 +17,46 @@ const workerSecretsForTests: Record<string, string> = {}
 /** Answers every request of the Worker under test that a test did not replace, so that none leaves this machine. */
 const noNetwork = () => new Response("tests of the Worker reach no network", { status: 503 })
 
-/** Slow cases are left to `.ci/long`, unless the command names their file. */
-const isNamed = process.argv.some((word) => word.endsWith(".long.test.ts"))
-const exclude = isLongRun || isNamed ? [] : ["**/*.long.test.ts"]
+const selection = selectionOf(process.argv.slice(2), process.env)
+const isShort = selection.part === "short"
+const exclude = [...leftOutBy(selection)]
 
-const hasOwnMachines = mayCreateNamespaces()
-// Without namespace isolation, tests that start processes run sequentially.
-const maxWorkers = hasOwnMachines ? 6 : 1
+if (isShort) {
+  // Vitest would keep a token in the user's home, and Wrangler its logs.
+  process.env.XDG_DATA_HOME = resolve("node_modules/.cache")
+  process.env.WRANGLER_LOG_PATH = resolve("node_modules/.cache/wrangler-logs")
+}
+
+/** The short run must also pass where iproute2 is missing. */
+const hasOwnMachines = mayCreateNamespaces() && (!isShort || isOnPath("ip"))
+/** Many tests wait, and most of all the end-to-end tests. */
+const maxWorkers = isShort ? Math.min(2 * availableParallelism(), 6) : 6
 /** Node imports the files natively: Vitest's module runner takes longer than many tests, and slows the simulator by a third. */
 const native = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
   runner: "test/support/runner/native-runner.ts",
 }
-const sharing = { pool: shared(patientMachine), runner: "test/support/runner/shared-runner.ts" }
-const computing = { ...native, maxWorkers, ...(hasOwnMachines ? sharing : {}) }
+const forks: PoolRunnerInitializer = {
+  name: "plain",
+  createPoolWorker: (options) => new ForksPoolWorker(options),
+}
+const computing = {
+  ...native,
+  maxWorkers,
+  pool: shared(hasOwnMachines ? patientMachine : forks),
+  runner: "test/support/runner/shared-runner.ts",
+}
+
+/** Real agents that share this machine's network: one file at a time, after all other tests. */
+const alone = { pool: "forks", maxWorkers: 1, sequence: { groupOrder: 1 } }
+/** The short run has one such file, which needs nothing and builds the program itself. */
+const withAgents = isShort
+  ? alone
+  : {
+      globalSetup: ["test/support/runner/run-folder.ts", "test/support/runner/prepare-e2e.ts"],
+      runner: "test/support/runner/needs-runner.ts",
+      ...(hasOwnMachines ? { pool: ownMachine, maxWorkers } : alone),
+    }
 
 /** Worker runtimes also run one file at a time. */
 const sharedRuntimes = {
@@ -39,7 +68,7 @@ const sharedRuntimes = {
 
 export default defineConfig({
   test: {
-    reporters: ["default", new PlainLineReporter()],
+    reporters: ["default", new PlainLineReporter(isShort ? linesAbout(exclude) : [])],
     globalSetup: "test/support/runner/run-folder.ts",
     sequence: { sequencer: MixedOrder },
     projects: [
@@ -97,13 +126,10 @@ export default defineConfig({
           name: "e2e",
           include: ["test/e2e/**/*.test.ts"],
           exclude,
-          globalSetup: ["test/support/runner/run-folder.ts", "test/support/runner/prepare-e2e.ts"],
-          ...native,
-          runner: "test/support/runner/needs-runner.ts",
           testTimeout: 120_000,
           hookTimeout: 120_000,
-          pool: hasOwnMachines ? ownMachine : "forks",
-          maxWorkers,
+          ...native,
+          ...withAgents,
         },
       },
     ],

@@ -6,7 +6,7 @@ const inTurn = (...steps: readonly string[]): readonly Round[] =>
   steps.map((step, index) => ({ turns: [{ step, seed: index + 1, pause: 3_000 }] }))
 
 export const fixedCourses: Readonly<Record<string, Course>> = {
-  /** Part of `npm test`. */
+  /** Part of `npm run test:slow`. */
   short: {
     layout: "pair",
     services: ["address", "command"],

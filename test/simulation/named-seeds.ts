@@ -278,7 +278,7 @@ export const namedSeeds: readonly NamedSeed[] = [
   },
 ]
 
-/** Seeds of `--emergencies`. `npm test` replays all of them. */
+/** Seeds of `--emergencies`. The slow tests replay all of them. */
 export const namedEmergencies: readonly Pick<NamedSeed, "seed" | "why">[] = [
   { seed: 4910088, why: "[FQ8] the loser of a refuted force took the primary for rolled back, and waited" },
   { seed: 4930042, why: "[FQ12] the witness repeated an old age, so a node that was off refuted the force" },

@@ -1,5 +1,5 @@
 /**
  * `.ci/long` sets LONG=1. Files named `*.long.test.ts` then run too, and tests that try a sample of their
- * cases in `npm test` try all of them.
+ * cases in other runs try all of them.
  */
 export const isLongRun = process.env.LONG === "1"

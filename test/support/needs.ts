@@ -1,7 +1,6 @@
 /**
- * What end-to-end tests require of the machine beyond `npm ci`. A run installs missing Debian packages first
- * (`install-needs.ts`). Test files with unmet requirements are skipped, and fail in continuous integration
- * (`needs-runner.ts`).
+ * What end-to-end tests require of the machine beyond `npm ci`. `npm run test:install` installs the Debian
+ * packages. Test files with unmet requirements are skipped, and fail in continuous integration (`runner/needs-runner.ts`).
  */
 import { spawnSync } from "node:child_process"
 import { existsSync, readdirSync } from "node:fs"

@@ -3,6 +3,10 @@
  * starts with the largest files. Some of these are small.
  */
 export const longest: readonly string[] = [
+  "test/simulation/safety/schedules.test.ts",
+  "test/simulation/safety/replicas.test.ts",
+  "test/simulation/safety/emergencies.test.ts",
+  "test/simulation/safety/seeds.test.ts",
   "test/simulation/replicas/replicas.test.ts",
   "test/simulation/model-check.test.ts",
   "test/simulation/mutations.test.ts",

@@ -10,13 +10,13 @@ import type { PoolOptions, PoolRunnerInitializer, PoolWorker, WorkerRequest } fr
 
 export const ownMachine: PoolRunnerInitializer = {
   name: "own-machine",
-  createPoolWorker: (options) => new OwnMachine(options),
+  createPoolWorker: (options) => new OwnMachine(options, throughOwnMachine),
 }
 
 /** Like `ownMachine`, for files that only compute: they yield to tests that measure time. */
 export const patientMachine: PoolRunnerInitializer = {
   name: "patient-machine",
-  createPoolWorker: (options) => new OwnMachine(options, ["nice", "-n", "19"]),
+  createPoolWorker: (options) => new OwnMachine(options, ["nice", "-n", "19", ...isolated]),
 }
 
 /** The test process dies with the run's main process, and its namespaces with it. */
@@ -28,14 +28,15 @@ const unshare = [
 /** Bash is the first process, because it reaps orphans, and Node would not. */
 const prepare = `
 ip link set lo up
-mkdir -p /run/netns
-mount -t tmpfs none /run/netns
+[ ! -d /run/netns ] || mount -t tmpfs none /run/netns
 mount -t tmpfs none /dev/shm
 "$@"
 exit $?`
 
-/** The command prefix that runs a program on a machine of its own. */
-export const throughOwnMachine = [...unshare, "bash", "-c", prepare, "own-machine"]
+const isolated = [...unshare, "bash", "-c", prepare, "own-machine"]
+
+/** The command prefix that runs a program on a machine of its own, where it may create network namespaces. */
+export const throughOwnMachine = ["sh", "-c", 'mkdir -p /run/netns; exec "$@"', "sh", ...isolated]
 
 /** Runs Node with these arguments on a machine of its own, and returns its exit status. */
 export function runOnOwnMachine(parameters: readonly string[]): number {
@@ -47,17 +48,17 @@ class OwnMachine implements PoolWorker {
   readonly name = "own-machine"
   readonly cacheFs = true
   readonly #options: PoolOptions
-  readonly #wrapper: readonly string[]
+  readonly #prefix: readonly string[]
   #process: ChildProcess | undefined
 
-  constructor(options: PoolOptions, wrapper: readonly string[] = []) {
+  constructor(options: PoolOptions, prefix: readonly string[]) {
     this.#options = options
-    this.#wrapper = wrapper
+    this.#prefix = prefix
   }
 
   async start(): Promise<void> {
     const { distPath, env, execArgv, project } = this.#options
-    const [execPath = "", ...before] = [...this.#wrapper, ...throughOwnMachine]
+    const [execPath = "", ...before] = this.#prefix
     const child = fork(join(distPath, "workers/forks.js"), [], {
       execPath,
       execArgv: [...before, process.execPath, ...execArgv],

@@ -1,5 +1,5 @@
 /**
- * Prints, below Vitest's own summary, the slowest test files, the tests that were skipped, and as the last line
+ * Prints, below Vitest's own summary, the slowest test files, the tests that were skipped, what the run left out, and last
  * `N passed, N failed[, N skipped]`, for humans and scripts. In continuous integration a skipped test is treated as a
  * failed one. A file or suite that fails outside its tests is treated as one failure, and so does an error outside every file.
  * A run in which no test ran is a failed run.
@@ -25,6 +25,12 @@ export class PlainLineReporter implements Reporter {
   /** Only tests with certain names run. The others are skipped on purpose. */
   #isSelection = false
   #outcome: Outcome = { passed: 0, failed: 0, skipped: [], slow: [] }
+  readonly #leftOut: readonly string[]
+
+  /** `leftOut`: lines about the files that the run does not include. */
+  constructor(leftOut: readonly string[]) {
+    this.#leftOut = leftOut
+  }
 
   onInit(vitest: Vitest): void {
     this.#isSelection = vitest.config.testNamePattern !== undefined
@@ -32,7 +38,7 @@ export class PlainLineReporter implements Reporter {
     process.once("exit", () => {
       const outcome = process.env.CI === "true" ? withSkippedAsFailed(this.#outcome) : this.#outcome
       if (outcome.failed > 0 || outcome.passed === 0) process.exitCode ||= 1
-      process.stdout.write(`${linesOf(outcome).join("\n")}\n`)
+      process.stdout.write(`${linesOf(outcome, this.#leftOut).join("\n")}\n`)
     })
   }
 
@@ -82,12 +88,16 @@ export function withSkippedAsFailed(outcome: Outcome): Outcome {
   return { ...outcome, failed: outcome.failed + outcome.skipped.length }
 }
 
-export function linesOf({ passed, failed, skipped, slow }: Outcome): readonly string[] {
+export function linesOf(
+  { passed, failed, skipped, slow }: Outcome,
+  leftOut: readonly string[] = [],
+): readonly string[] {
   return [
     ...(slow.length === 0 ? [] : ["slowest test files:"]),
     ...slow.map(({ file, duration }) => `${(duration / 1000).toFixed(1).padStart(8)} s  ${file}`),
     ...(skipped.length === 0 ? [] : ["skipped:"]),
     ...skipped.map((name) => `  ${name}`),
+    ...leftOut,
     `${passed} passed, ${failed} failed${skipped.length === 0 ? "" : `, ${skipped.length} skipped`}`,
   ]
 }

@@ -2,7 +2,7 @@
  * Runs test files that share a process (`shared-pool.ts`). A file fails if it leaves something behind that the next one
  * would find.
  */
-import { readdirSync, readFileSync } from "node:fs"
+import { readFileSync } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
 import { type RunnerTestSuite, vi } from "vitest"
 import NativeRunner from "./native-runner.ts"
@@ -71,15 +71,27 @@ function open(): ReadonlySet<string> {
     counts.set(kind, count)
     return `${kind} ${count}`
   })
-  const ids = readdirSync("/proc").filter((name) => /^\d+$/.test(name))
-  const processes = ids.map((id) => `process ${id} ${commandOf(id)}`)
+  const processes = descendantsOf(ancestor).map((id) => `process ${id} ${commandOf(id)}`)
   // esbuild keeps one for the next build.
   return new Set([...resources, ...processes.filter((each) => !each.includes("/esbuild "))])
 }
 
-function commandOf(process: string): string {
+/** On a machine of its own, orphans are found too. Elsewhere they cannot be told from the processes of others. */
+const ancestor = commandOf(1).includes(" own-machine ") ? 1 : process.pid
+
+function descendantsOf(id: number): readonly number[] {
+  const children = readProcess(id, `task/${id}/children`).match(/\d+/g) ?? []
+  return children.map(Number).flatMap((child) => [child, ...descendantsOf(child)])
+}
+
+function commandOf(id: number): string {
+  return readProcess(id, "cmdline").replaceAll("\0", " ")
+}
+
+/** Empty if the process has ended. */
+function readProcess(id: number, file: string): string {
   try {
-    return readFileSync(`/proc/${process}/cmdline`, "utf8").replaceAll("\0", " ")
+    return readFileSync(`/proc/${id}/${file}`, "utf8")
   } catch {
     return ""
   }

@@ -62,7 +62,9 @@ describe("quorumbeat qnetd", () => {
     [["--config-dir", "/nonexistent"], "/nonexistent: no cluster file found"],
     [["start"], "unknown action `start`"],
   ])("%j is wrong use", async (parameters, message) => {
-    await expect(qnetd.run(parameters)).rejects.toMatchObject({
+    // These first check that they may write, and only root may write to the default folder.
+    const folder = ["register", "install"].includes(parameters[0] ?? "") ? ["--config-dir", programs] : []
+    await expect(qnetd.run([...parameters, ...folder])).rejects.toMatchObject({
       status: 2,
       message: expect.stringContaining(message),
     })

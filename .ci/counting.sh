@@ -1,0 +1,23 @@
+# For `run` and `long`: adds up the results of several test runs. Needs `set -o pipefail`, without `-e`.
+passed=0
+failed=0
+
+# Runs a command whose output ends with `N passed, N failed`.
+count_run() {
+  local output status good bad
+  output=$(mktemp)
+  "$@" | tee "$output"
+  status=$?
+  read -r good _ bad _ < <(grep -E '^[0-9]+ passed, [0-9]+ failed' "$output" | tail -n 1)
+  rm "$output"
+  # A run can also fail outside its tests.
+  if [ "$status" -ne 0 ] && [ "${bad:-0}" -eq 0 ]; then bad=1; fi
+  passed=$((passed + ${good:-0}))
+  failed=$((failed + ${bad:-0}))
+}
+
+# Prints the last line. Fails if a test has failed.
+sum_up() {
+  echo "$passed passed, $failed failed"
+  [ "$failed" -eq 0 ]
+}
