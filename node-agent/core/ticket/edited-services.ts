@@ -36,6 +36,7 @@ export function isTermsOpen(node: TicketsState, service: ServiceConfig): boolean
   if (previous === undefined) return false
   // Nodes of this very site may still act under an old file.
   if (!node.configuration.isAgreed) return true
+  // Each other site must have reported that all its nodes use the file with this checksum.
   const { checksum } = markOf(node)
   const own = node.config.tickets.find(({ name }) => name === service.ticket)?.sites ?? []
   return [...own, ...previous.sites].some(
@@ -51,7 +52,7 @@ export function highestEpoch(node: TicketsState, { ticket, heardEpoch }: TicketS
   const services = node.config.services.filter((service) => service.ticket === ticket)
   const previous = services.flatMap((service) => oldTermsOf(node, service)?.tickets ?? [])
   // Each in-sync set of replicas is numbered with the epoch at which it was made. A voter that lost its state
-  // could grant that epoch a second time (SPEC RS26).
+  // could grant that epoch a second time, so a claim must exceed it too (SPEC RS26).
   const ofSets = services.map((service) => ticketEpochOf(newestSet(node, service)?.number ?? noSet))
   return epoch(
     Math.max(heardEpoch, ...ofSets, ...previous.map((name) => node.tickets.get(name)?.heardEpoch ?? 0)),

@@ -3,11 +3,16 @@
  * RS37). A *position* is the epoch of the last primary that wrote to the data, and an offset such as an LSN.
  *
  * Before a failover, the coordinator needs the positions of the in-sync nodes: to see that they still have
- * their data, and to choose the furthest. An old measurement could mislead it, because the old primary may
- * have sent more since, or the disk may have been exchanged. So positions are requested only while this site
- * has no primary. Each request is tied to the membership, the in-sync set and the highest *high-water mark*
- * (a position that all in-sync nodes are known to have had). When one of them changes, the answer is
- * discarded and the instance is asked again. A node without an answer is not chosen in a failover.
+ * their data, and to choose the furthest. A node without an answer is not chosen.
+ *
+ * An old answer could mislead the coordinator, because the disk may have been exchanged since. So an answer
+ * is discarded, and the instance is asked again, whenever the membership, the in-sync set or the highest
+ * *high-water mark* changes. That mark is a position that all in-sync nodes are known to have had.
+ *
+ * An answer can still lag behind the data: it may have been under way during such a change, or a primary at
+ * another site may still be sending. That loses no write, because membership of the in-sync set is what
+ * proves that a node has every acknowledged write. A position that is too low only makes the node look
+ * worse: it is ranked lower, or refused until the next answer.
  *
  * While another node is the primary, `inspection.ts` asks instead, to find out whether the data may be
  * replaced.
@@ -30,7 +35,7 @@ import { needsAllPositions } from "./set-scope.ts"
 import { currentAssignment, noSet, setOf } from "./sets.ts"
 import { instanceOf, update } from "./state.ts"
 
-/** Called in each step in which the instance is a replica. It answers only the latest request. */
+/** Called in each step in which the instance is a replica. */
 export function watchPosition(
   step: ServiceStep,
   service: ServiceConfig,
@@ -50,8 +55,9 @@ export function watchPosition(
 }
 
 /**
- * While there is no primary, the members have to know each replica's position. At a site without the ticket,
- * the replicas still receive, unless the holder is lost or looks for a successor (SPEC RS21.3).
+ * While there is no primary, the members have to know each replica's position. A site without the ticket
+ * never has a primary, but its replicas follow the one at the ticket's holder. So it asks only if the holder
+ * is lost or looks for a successor (SPEC RS21.3).
  */
 function isPositionSought(
   node: ServiceState,
@@ -72,6 +78,7 @@ function isPositionSought(
   return isSuccessorSought(node, service) || isDataLost(node, service)
 }
 
+/** Whether another site reports that it has a primary. */
 function isServedElsewhere({ sites }: ServiceState, { name }: ServiceConfig): boolean {
   return [...sites.values()].some(({ replicas }) => replicas.get(name)?.isPrimaryGone === false)
 }
@@ -104,12 +111,13 @@ export function onPosition(
   // The answer to a request of `inspection.ts`.
   if (inspection !== undefined && set === questionFor(inspection.epoch))
     return update(node, name, { inspection: withPosition(node, service, inspection, position, now) })
-  // A late answer to an earlier request must not replace the current one.
+  // A late answer about an earlier set. An answer names only the set, with which the question ends.
   if (asked?.endsWith(` ${set}`) !== true) return
   // This agent has not seen the last primary take writes, so it may have missed the last marks. The
   // coordinator then waits longer for other nodes (SPEC RS37.2).
   const isCold = compareActivations(seenEpoch, setOf(node, service)?.floor.epoch ?? "0") < 0
-  // An older coordinator knows no marks, but refuses data without an epoch.
+  // A coordinator of an older release knows no marks, and would accept data that is behind one. Such data
+  // (`flawOf`) is therefore reported with epoch 0, which that coordinator refuses as empty.
   const isHidden =
     ringVersion(node) < sharesMarks &&
     highestMark(node, service) !== undefined &&

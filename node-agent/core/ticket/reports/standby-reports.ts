@@ -26,6 +26,7 @@ export function standbyIn(
   node: TicketsState,
   { standby, checksum }: SiteMessage & { readonly kind: "heartbeat" },
 ): StandbyReport | undefined {
+  // Agents of older releases send no report.
   if (!Array.isArray(standby?.services)) return undefined
   const entries = checksum === markOf(node).checksum ? standby.services : []
   const services = node.config.services.flatMap(({ name }, position) => {

@@ -5,7 +5,7 @@
  * The promise that a failover loses no acknowledged write depends on them. The agent's command line fixes
  * them only for a server that the agent has started, and defaults of a database or a role override even the
  * command line. They are the operator's decision, so they are reported, not changed: the status and the
- * forecast call such a primary unsafe. Nothing else is decided here.
+ * forecast of the next failure call such a primary unsafe, and a replica faulty.
  *
  * A session keeps the default that it started with. So the warning stays after a weak default is removed,
  * until the sessions of that time have ended. A session's own `SET` cannot be seen.
@@ -82,6 +82,7 @@ export class Durability {
       )
       if (["configuration file", "command line"].includes(source))
         return inFiles("synchronous_commit", commit, "commits do not wait for the replicas")
+      // Closes only that session, so that the next check connects again.
       this.#instance.close()
     }
     // The settings are fine now, but sessions may have begun under a weak default.

@@ -14,9 +14,12 @@
  *    commits that were in flight when the old primary ended.
  * 4. Only then does `synchronous_standby_names` name the real standbys: the server is *open*.
  *
- * If any step fails, the server has acknowledged nothing since step 1, so no write is lost when another node
- * is promoted instead. Step 1 happens only while the node has the *right* to run the service: its leases on
- * membership, quorum and ticket last until `rightUntil`.
+ * After a failure before step 4, the server has acknowledged nothing, so no write is lost when another node
+ * is promoted instead. From step 4 on, the in-sync standbys have whatever it acknowledges.
+ *
+ * Recovery is ended only while the node has the *right* to run the service: its leases on membership, quorum
+ * and ticket last until `rightUntil`. Opening needs no such check, because a primary that has been replaced
+ * waits forever for its successor, which is one of its in-sync standbys.
  */
 
 import type { AdjustedInstant } from "../../../../protocol/units.ts"
@@ -34,7 +37,10 @@ import { until } from "../until.ts"
 import { endRecovery } from "./recovery-end.ts"
 import { hold, untilStandbysHaveAll } from "./waiting.ts"
 
-/** `reported`: the offset because of which the cluster chose this node, or 0. */
+/**
+ * `reported` is the offset for which the cluster chose this node, or 0. The promotion fails if the WAL is
+ * shorter than that.
+ */
 export async function promote(
   instance: Instance,
   epoch: string,
@@ -60,7 +66,8 @@ export async function promote(
   // Connect before the promotion, because clients have to wait for this session's first write.
   let session = replay && instance.connect()
   try {
-    // A running primary is adopted: `held` makes its commits wait. A restart of a standby breaks the session.
+    // A running primary is adopted: `held` makes its commits wait. `endRecovery` returns true if it had to
+    // restart the standby, which breaks the session.
     if (replay?.isStandby === false) await withRight(() => instance.change({ phase: "held" }))
     else if (await endRecovery(instance, { epoch, reported, withRight }, replay, signal)) session?.close()
     if (replay === undefined) await checkSettings()
@@ -80,7 +87,7 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
     await instance.housekeeping.admitNodes()
     const history = instance.wal.history()
     const statement = epochStatement(epoch, history.at(-1)?.timeline ?? 1, instance.verifier)
-    // The server runs the statement while the agent waits for its disk.
+    // To save time, the server runs the statement while the agent writes the epoch to a file of its own.
     const [held] = await Promise.all([
       hold(instance, statement, own, session),
       noteOwnEpoch(instance, history, epoch),
@@ -94,9 +101,10 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
   try {
     await untilStandbysHaveAll(instance, signal)
     const { waitsFor } = instance.settings()
+    // Step 4. A primary streams from no `source`, and the `complete` standbys have all its writes.
     instance.change({ phase: "open", source: "", complete: waitsFor })
-    // With `alone = "wait"` and too few standbys, no commit is acknowledged, so this write would wait
-    // forever.
+    // With `alone = "wait"` and too few standbys, the server waits for a `missing` one that does not exist.
+    // The epoch is committed locally, so the agent only cancels its own wait for the acknowledgement.
     if (waitsFor.includes(missing)) await write.withdraw()
     else await write.acknowledged()
     removePassfile(instance)
@@ -106,6 +114,7 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
   }
 }
 
+/** This server is the primary, so its own timelines are also the primary's. A failure becomes a rejection. */
 async function noteOwnEpoch(instance: Instance, history: Lineage, epoch: string): Promise<void> {
   noteEpoch(instance, history, history, epoch)
 }
