@@ -1,4 +1,18 @@
-/** `quorumbeat quorum force`: when it is refused, and how it begins (SPEC FQ1). */
+/**
+ * `quorumbeat quorum force`: when it is refused, and how it begins (SPEC FQ1).
+ *
+ * When too many voters are lost, the survivors have no quorum and cannot tell dead nodes from a partition. An
+ * operator can: the command asserts that all absent nodes are powered off, and the survivors then act without
+ * their votes. It serves the purpose of lowering `expected_votes` in Corosync. The node that takes the
+ * command is the *anchor*. Only a membership that contains it is forced, and the force ends when it restarts.
+ *
+ * A force is only as safe as the assertion. If a named node still runs a service, that service may be active
+ * twice until the two sides hear of each other (`notices.ts`, `at-witness.ts`). So this file refuses whatever
+ * it can see to be false or needless, and makes the operator name every absent node.
+ *
+ * In stored names, `voiceEpoch` is the quorum epoch: the number that orders the decisions of a site's
+ * successive memberships.
+ */
 
 import { elapsed, epoch, type Instant, type NodeId } from "../../../protocol/units.ts"
 import { forcesQuorum } from "../../../protocol/version.ts"
@@ -31,10 +45,13 @@ function resultOf(step: ServiceStep, { off, isTrial }: ForceCommand): CommandRes
   if (isForced(node)) return { kind: "done", message: "quorum is already forced", isUnchanged: true }
   const refusal = refusalOf(node, off, now)
   if (refusal !== undefined) return refusal
+  // A dry run stops after the checks.
   if (isTrial === true) return { kind: "done", message: "quorum can be forced" }
   const id = `${self.id}.${node.incarnation}.${node.nextEvent}`
-  const leaped = epoch(Math.max(node.ordered.voiceEpoch, node.forced?.force.epoch ?? 0) + epochLeap)
-  obey(step, { id, anchor: self.id, site: self.site, off, epoch: leaped, at: node.wall }, now)
+  // The absent nodes may have reached epochs that this node has never seen. The forced state must outrank
+  // them.
+  const forcedEpoch = epoch(Math.max(node.ordered.voiceEpoch, node.forced?.force.epoch ?? 0) + epochLeap)
+  obey(step, { id, anchor: self.id, site: self.site, off, epoch: forcedEpoch, at: node.wall }, now)
   const message = `quorum is forced on ${self.name}, without ${namesOf(node, off)}`
   report(step, "quorum-forced", self.site, message)
   return { kind: "done", message }
@@ -48,32 +65,42 @@ export function silentNodes(node: ServiceState, now: Instant): readonly NodeId[]
   return absentNodes(node).filter((id) => silenceLeft(node, id, now) <= 0)
 }
 
+/** The peers that are neither in this membership nor in that of another site that is heard. */
 function absentNodes(node: ServiceState): readonly NodeId[] {
   return [...node.peers.keys()].filter(
     (id) => !node.view?.members.includes(id) && !isPresentElsewhere(node, id),
   )
 }
 
+/**
+ * How many ms the node must still be silent. The wait covers the duration of a site's vote for a ticket, so
+ * that the sites' votes which the node asked for when it was last heard have expired.
+ */
 function silenceLeft(node: ServiceState, id: NodeId, now: Instant): number {
   return Math.max(silenceMin, voteDuration(node)) - elapsed(heardAt(node, id) ?? node.runningSince, now)
 }
 
+/** Why quorum cannot be forced without the nodes `off`; undefined if it can. */
 export function refusalOf(node: ServiceState, off: readonly NodeId[], now: Instant): Refusal | undefined {
   const { membership, leaving, durable } = node
+  // Who is absent is known only in a settled membership.
   if (membership.kind !== "operational" || leaving !== "no")
     return refused("busy", "this node is joining or leaving a membership; try again in a moment")
   const absent = absentNodes(node)
   const present = off.filter((id) => !absent.includes(id))
+  // The assertion is visibly false.
   if (present.length > 0) return refused("still-here", `not off, but online: ${namesOf(node, present)}`)
   const needless = whyNeedless(node)
   if (needless !== undefined) return refused("unable", needless)
   const unnamed = absent.filter((id) => !off.includes(id))
+  // The operator has not vouched for every node that could form another quorum.
   if (unnamed.length > 0)
     return refused(
       "node-away",
       `absent too: ${namesOf(node, unnamed)}. Make sure that each absent node is off, and name it with --off`,
     )
   const recent = off.filter((id) => silenceLeft(node, id, now) > 0)
+  // A node that was heard a moment ago is more likely cut off than powered off.
   if (recent.length > 0) {
     const seconds = Math.ceil(Math.max(...recent.map((id) => silenceLeft(node, id, now))) / 1_000)
     return refused(
@@ -83,27 +110,32 @@ export function refusalOf(node: ServiceState, off: readonly NodeId[], now: Insta
   }
   const older = [...node.peers.keys()].filter((id) => mayBeOlder(node, id)).map((id) => nameOf(node, id))
   if (node.config.witness !== undefined && durable.state.isWitnessOlder) older.push("the witness")
+  // An older agent would not yield when it returns, and an older witness would not tell it of the force.
   if (older.length > 0)
     return refused(
       "older-agent",
       `not known to run 0.4.0 or later: ${older.join(", ")}. Older releases ignore a forced quorum, so bring back a node or the witness instead`,
     )
-  return durable.problem === undefined
-    ? undefined
-    : refused("unable", `this node cannot write its state: ${durable.problem}`)
+  // What is needed to undo the force has to be stored (`undo.ts`).
+  if (durable.problem !== undefined)
+    return refused("unable", `this node cannot write its state: ${durable.problem}`)
+  return undefined
 }
 
+/** Without a session since this start, the stored list of older agents decides. */
 function mayBeOlder(node: ServiceState, id: NodeId): boolean {
   const version = versionWith(node.sessions, id)
   return version === undefined ? olderAgents(node).includes(id) : version < forcesQuorum
 }
 
+/** Why ordinary votes are enough, or another site is in charge; undefined if only a force can help. */
 function whyNeedless(node: ServiceState): string | undefined {
   const { view, witness, forced } = node
   for (const state of sharedTickets(node)) {
     const holder = holderHeard(node, state)
     if (holder !== undefined) return `site ${holder} is online and holds ticket ${state.ticket}`
   }
+  // This node obeys a force whose anchor is gone, so it has no quorum, whatever the votes say.
   if (forced !== undefined) return undefined
   const hasWitness =
     node.config.witness !== undefined &&

@@ -1,4 +1,19 @@
-/** A force is completed as soon as the ordinary votes give the site all rights that it uses (SPEC FQ9). */
+/**
+ * Decides when a forced quorum is no longer needed, and ends it without stopping a service (SPEC FQ9).
+ *
+ * Under a force, an operator has vouched that the absent nodes are off. The membership acts without their
+ * votes, and need not store its decisions at other voters. Ending that is safe once an ordinary membership
+ * could be in the same position:
+ *
+ * 1. Ordinary votes give the site quorum and each ticket that it holds, so no right depends on the force.
+ * 2. What was decided meanwhile is stored where a successor would look for it. That is the *memo*, the site's
+ *    checkpoint at the witness, if quorum needs the witness. For an in-sync set (the replicas that have every
+ *    acknowledged write), it is a majority of the ticket's voters.
+ *
+ * The coordinator then sends `unforce` in the ring's total order, and each member stores the outcome before
+ * the message is delivered. Until then a restart undoes the force (`undo.ts`). The *anchor* is the node that
+ * took the operator's command.
+ */
 
 import { viewStanding, winsTicket } from "../../../protocol/configuration/votes.ts"
 import { decidesAlone } from "../quorum/force-rules.ts"
@@ -26,7 +41,10 @@ export function sharedTickets(node: ServiceState): readonly TicketState[] {
   )
 }
 
-/** Whether this site and the voters that answer are a majority. */
+/**
+ * Whether this site, the other sites that are heard and could be quorate, and the witness if it answers, are
+ * a majority of the ticket's voters.
+ */
 export function hasVoters(node: ServiceState, { ticket }: TicketState, hasWitness: boolean): boolean {
   const voting = otherSitesOf(node, ticket).filter((site) => {
     const { kind } = viewStanding(node.config, site, node.sites.get(site)?.members ?? [])
@@ -35,12 +53,21 @@ export function hasVoters(node: ServiceState, { ticket }: TicketState, hasWitnes
   return winsTicket(node.config, ticket, [node.self.site, ...voting], hasWitness)
 }
 
+/** Orders the end of the force once both conditions above hold. */
 export function completeIfDue(step: ServiceStep): void {
   const { node, now } = step
   const { view } = node
-  if (view === undefined || !decidesAlone(node) || !isDriving(node) || !hasQuorum(node, now)) return
-  if ((votedQuorumUntil(node) ?? now) <= now || view.settling.size + view.assigning.size > 0) return
+  // There is no force, or its end is already on its way.
+  if (view === undefined || !decidesAlone(node)) return
+  // Only the coordinator decides, and only while it may act.
+  if (!isDriving(node) || !hasQuorum(node, now)) return
+  // Quorum still depends on the force.
+  if ((votedQuorumUntil(node) ?? now) <= now) return
+  // An in-sync set or an assignment is ordered but not delivered, so the checks below would miss it.
+  if (view.settling.size + view.assigning.size > 0) return
+  // A ticket still depends on the force.
   if (!hasVotedTickets(step)) return
+  // The witness does not have the current state yet.
   if (view.standing.kind === "needs-witness" && view.memo.stored?.text !== memoText(node, [])) return
   if (beginAct(node, "unforce")) order(step, { kind: "unforce" })
 }
@@ -49,10 +76,16 @@ export function completeIfDue(step: ServiceStep): void {
 export function hasVotedTickets(step: ServiceStep): boolean {
   const { node, now } = step
   const { failures, reason, lastReply = 0 } = node.witness
-  const answers = failures === 0 && reason === undefined && lastReply > (node.forced?.since ?? now)
+  // Only a reply since the force began shows that the witness is back.
+  const doesWitnessAnswer = failures === 0 && reason === undefined && lastReply > (node.forced?.since ?? now)
   return sharedTickets(node).every((state) => {
+    // Not held here: the site must not be about to claim it by force, and an ordinary claim must be possible.
     if (!holdsTicket(node, state, now))
-      return !wantsToClaim(step, state) && hasVoters(node, state, answers && witnessInReach(step, state))
+      return (
+        !wantsToClaim(step, state) && hasVoters(node, state, doesWitnessAnswer && witnessInReach(step, state))
+      )
+    // Held here: real votes must be a majority, and the voters must have the in-sync sets made under this
+    // grant.
     const vote = state.votes.get(witnessVoter)
     const hasWitness = vote?.epoch === state.epoch && vote.until > now
     const areSetsStored = replicatedOn(node, state.ticket).every((service) => {
@@ -71,12 +104,13 @@ export function storeOutcome(step: ServiceStep, outcome: ForceOutcome): number |
   return id === undefined ? undefined : persist(step, { beforeForce: undefined, pastForce: { id, outcome } })
 }
 
+/** Ends the force on a node outside the forced membership, which gets no ordered message. */
 export function dropForce(step: ServiceStep, outcome: ForceOutcome): void {
   storeOutcome(step, outcome)
   forgetHeld(step.node)
 }
 
-/** All members have stored the end. */
+/** `unforce` is delivered, so all members have stored the end. The post tells the witness. */
 export function afterUnforce(step: ServiceStep): void {
   const { node } = step
   if (node.forced?.force.anchor === node.self.id)

@@ -1,6 +1,23 @@
 /**
- * How a force spreads, and which side continues when the absent nodes are heard again (SPEC FQ4, FQ5, FQ7).
- * Each node that obeys a force sends notices of it. A peer answers with the same notice, or with its outcome.
+ * How a forced quorum spreads, and which side continues when the absent nodes are heard again (SPEC FQ4, FQ5,
+ * FQ7).
+ *
+ * An operator has told one node, the *anchor*, that the absent nodes are off, and its membership acts without
+ * their votes. Those nodes may boot later and form a quorum of their own, or the operator may have been
+ * wrong. So each node that *obeys* the force keeps sending all peers a *notice* with the force's age. The
+ * receiver compares that age with its own history:
+ *
+ * - If it was off or not acting, it *yields*: it obeys too, and sends the same notice back. At the anchor's
+ *   site it then has no quorum without the anchor. At another site it leaves the tickets to the anchor's
+ *   site.
+ * - If it ran all along, it *refutes* the force. The forced side stops its services, restarts, and discards
+ *   what it decided (`undo.ts`).
+ *
+ * A force has far higher epochs, which would displace the state of a side that ran all along. So until a
+ * named node has yielded (it is `unmet`), nothing but messages about the force passes between it and this
+ * node. Ages are durations, so no clocks are compared.
+ *
+ * This ends a split brain after a false assertion, but cannot prevent it. `overlap.ts` raises the alert.
  */
 
 import { after, elapsed, epoch, type Instant, instant, millis, type NodeId } from "../../../protocol/units.ts"
@@ -34,16 +51,24 @@ const noticeInterval = millis(250)
 /** In ms. A notice may wait this long, for example for ARP, and the force then seems younger than it is. */
 const delayMax = 3_000
 
+/** What the operator has asserted. That is all that a node needs to decide whether to yield. */
 type Assertion = Omit<Force, "epoch" | "at">
 
-/** Called in each step. */
+/** Called in each step: sends the notices, and completes or undoes the force when that is due. */
 export function tickForce(step: ServiceStep): void {
   const { node, now } = step
   const { forced } = node
   repeatForceNews(step)
-  if (forced === undefined) return isActing(node, now) ? noteActing(step) : undefined
-  if (forced.undoneBy !== undefined)
-    return forced.undoneBy <= node.durable.written ? restart(step) : undefined
+  if (forced === undefined) {
+    // When this node last acted is its evidence against a force that it hears of later.
+    if (isActing(node, now)) noteActing(step)
+    return
+  }
+  if (forced.undoneBy !== undefined) {
+    // The force has failed. The agent restarts once that outcome is on the disk.
+    if (forced.undoneBy <= node.durable.written) restart(step)
+    return
+  }
   completeIfDue(step)
   if (forced.nextNotice > now) return
   // An older agent cannot answer. The higher epochs prevail when it joins.
@@ -78,21 +103,28 @@ export function sendNotice(step: ServiceStep, to: NodeId): void {
 
 export function onNotice(step: ServiceStep, from: NodeId, { force, age }: Notice): void {
   const { node, now } = step
+  // This agent is about to restart. The sender repeats its notice.
   if (node.forced?.undoneBy !== undefined) return
   if (node.forced?.force.id !== force.id) {
     const since = instant(now - age)
     const past = outcomeOf(step, force, since)
+    // The force has ended, or this node refutes it.
     if (past !== undefined) return sendForceMessage(step, from, { kind: "force-over", ...past })
+    // This node neither refutes nor yields, so the sender stays cut off from it and keeps asking.
     if (!mayYield(node, force, since)) return
     reportOverlap(step, force, since)
     if (force.off.includes(node.self.id)) reportWritesSince(step, force, since)
     obey(step, force, since)
   }
+  // Both nodes obey the same force now, so ordinary traffic may pass between them.
   const { unmet = [] } = node.forced ?? {}
   if (unmet.includes(from)) updateHeld(node, { unmet: unmet.filter((id) => id !== from) })
 }
 
-/** The outcome of a force that this node does not obey, if it knows or decides one. */
+/**
+ * The outcome of a force that this node does not obey. Refutes the force, and stores that, if this node ran
+ * all along. Undefined: as far as this node knows, the force stands.
+ */
 export function outcomeOf(
   step: ServiceStep,
   { id, anchor, site, off }: Assertion,
@@ -101,8 +133,12 @@ export function outcomeOf(
   const { node } = step
   const { self, forced, runningSince, actedAt } = node
   const { pastForce } = node.durable.state
+  // The outcome is known already.
   if (pastForce?.id === id) return pastForce
+  // This node is the anchor and does not know the force, so it has restarted since.
   if (anchor === self.id) return { id, outcome: "lapsed" }
+  // Of two forced sides, the earlier one continues. Any other node refutes only if it was said to be off, but
+  // was running before the force began and has acted since about then.
   const ranAllAlong = isForced(node)
     ? forced !== undefined && forced.since < since
     : off.includes(self.id) && runningSince < since && actedAt !== undefined && actedAt > since - delayMax
@@ -114,13 +150,17 @@ export function outcomeOf(
   return refuted
 }
 
+/** Whether this node may obey a force that it cannot refute. */
 function mayYield(node: ServiceState, { site }: Force, since: Instant): boolean {
-  // The operator has repeated the command, because the first anchor is lost.
+  // A later force replaces an earlier one: the operator has repeated the command, because the first anchor is
+  // lost. A member of a forced membership keeps its own force.
   if (node.forced !== undefined) return !isForced(node) && node.forced.since < since
-  // The holder decides. This site would otherwise pass the forced epochs on to it.
+  // If a third site is heard to hold a ticket, that site decides. By yielding, this one would pass the forced
+  // epochs on to it.
   return sharedTickets(node).every((state) => (holderHeard(node, state) ?? site) === site)
 }
 
+/** Raises the alert if this node, which is about to yield, owns a service and has acted during the force. */
 export function reportOverlap(step: ServiceStep, { id, site, anchor, off }: Assertion, since: Instant): void {
   const { node } = step
   if (!off.includes(node.self.id) || (node.actedAt ?? since) <= since || !step.above.isOwner(node)) return
@@ -128,27 +168,36 @@ export function reportOverlap(step: ServiceStep, { id, site, anchor, off }: Asse
   announceOverlap(step, { id, site, detail })
 }
 
-/** At the forced site, the next membership is forced if it has the anchor, and otherwise has no quorum. */
+/**
+ * Begins to obey a force. At the forced site a new membership forms, which is forced if it has the anchor,
+ * and otherwise has no quorum. Another site gives up the tickets that the forced site may hold.
+ */
 export function obey(step: ServiceStep, force: Force, since: Instant): void {
   hold(step, force, since)
   // The force may end before the votes for this site do, and they must not count again then.
-  for (const { ticket, epoch: at, givenUp } of sharedTickets(step.node))
-    if (yieldsTicket(step.node, ticket) && at > givenUp)
-      updateTicket(step.node, ticket, () => ({ epoch: epoch(0), givenUp: at }))
+  for (const { ticket, epoch: ticketEpoch, givenUp } of sharedTickets(step.node))
+    if (yieldsTicket(step.node, ticket) && ticketEpoch > givenUp)
+      updateTicket(step.node, ticket, () => ({ epoch: epoch(0), givenUp: ticketEpoch }))
   if (force.site === step.node.self.site) enterGather(step, "quorum-forced", undefined)
 }
 
+/** A peer or the witness reports how a force has ended. */
 export function onForceOver(step: ServiceStep, { id, outcome }: PastForce): void {
   const { node } = step
   const { forced, self } = node
+  // It is not the force that this node obeys, or that force is being undone already.
   if (forced?.force.id !== id || forced.undoneBy !== undefined) return
   const isHere = forced.force.site === self.site
+  // Nothing has to be undone: the forced decisions stand, or were made at another site.
   if (outcome === "completed" || !isHere) {
-    // The members of a forced membership get the end in order.
+    // A forced membership ends its force by an ordered message, so that all members do so at the same point.
     if (isForced(node)) return
     dropForce(step, outcome)
-    return isHere ? enterGather(step, "force-ended", undefined) : undefined
+    if (isHere) enterGather(step, "force-ended", undefined)
+    return
   }
+  // The force of this site was refuted or has lapsed, so others may be acting. This node stops its services,
+  // and cuts itself off from all peers until the restart has removed the forced state.
   for (const peer of node.peers.keys()) sendForceMessage(step, peer, { kind: "force-over", id, outcome })
   for (const activation of node.activations.values())
     if (isFollowed(activation)) giveUp(step, activation, `the forced quorum is ${outcome}`)
@@ -159,6 +208,7 @@ export function onForceOver(step: ServiceStep, { id, outcome }: PastForce): void
 
 /** A start undoes the force in the record, and leaves nothing of it in memory (SPEC FQ8). */
 function restart({ node: { config, configuration, activations, control }, effects }: ServiceStep): void {
+  // The stops that are under way finish first.
   if (control === "present" && [...activations.values()].some(({ phase }) => phase === "stopping")) return
   const document = configuration.document ?? configuration.fileDocument ?? ""
   effects.push({ kind: "exit", reason: "the forced quorum is undone", next: { config, document } })

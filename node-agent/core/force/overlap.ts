@@ -1,6 +1,17 @@
 /**
- * Makes an overlap known on both sides, even if only one has noticed it (SPEC FQ13).
- * Nothing here changes a right, so the sender's wall clock is good enough for ages.
+ * Tells the operators on both sides that a forced quorum has overlapped with another quorum (SPEC FQ13).
+ *
+ * A quorum is forced on an operator's word that the absent nodes are off. If they acted all the same, a
+ * service may have been active twice, and its data may have diverged. That is an *overlap*. Often only one
+ * side can see it, so that side stores the *news* and repeats it until each peer confirms it, also across
+ * restarts.
+ *
+ * If the force ended because its *anchor* (the node that took the command) restarted, the anchor cannot know
+ * whether there was an overlap. Its news then gives the period of the force, and each named node compares
+ * that with its own history.
+ *
+ * This file only raises alerts. It changes no right, so a mistake costs a false or a missing alert, and wall
+ * clocks are good enough.
  */
 
 import type { Instant, NodeId } from "../../../protocol/units.ts"
@@ -24,6 +35,7 @@ export function raiseOverlap(step: Step, { id, site, detail }: Overlap): boolean
   return true
 }
 
+/** Raises the alert here, and stores the news for all other nodes. */
 export function announceOverlap(step: Step, overlap: Overlap): void {
   if (!raiseOverlap(step, overlap)) return
   const { config, self } = step.node
@@ -31,10 +43,14 @@ export function announceOverlap(step: Step, overlap: Overlap): void {
   persist(step, { forceNews: { news: overlap, to } })
 }
 
-/** After a restart, only its marks tell a node that it was a primary during the force. */
+/**
+ * Announces an overlap if this node acknowledged writes as a primary since the force began. After a restart,
+ * only its stored high-water marks show that: each has a time, and names the primary first.
+ */
 export function reportWritesSince(step: Step, { id, site }: Omit<Overlap, "detail">, since: Instant): void {
   const { self, wall, highWater } = step.node
   for (const { own } of highWater.values()) {
+    // Another node was the primary, the clock was set back, or the mark is older than the force.
     if (own?.nodes[0] !== self.id || own.time > wall || wall - own.time >= step.now - since) continue
     const detail = `by its clock, ${self.name} acknowledged writes of ${own.service} after quorum was forced`
     announceOverlap(step, { id, site, detail })
@@ -68,14 +84,19 @@ export function onForceNews(
   const { node, now } = step
   const { id, site } = news
   sendForceMessage(step, from, { kind: "force-news-heard", id })
+  // The sender has seen the overlap itself.
   if ("detail" in news) {
     raiseOverlap(step, news)
     return
   }
+  // The sender is an anchor that has restarted. Its times are turned into ages by its own clock, `wall`.
   const { pastForce } = node.durable.state
   const hasYielded = node.forced?.force.id === id || (pastForce?.id === id && pastForce.outcome !== "refuted")
+  // This node has obeyed the force, or has not acted since it began.
   if (hasYielded || node.actedAt === undefined || now - node.actedAt > wall - news.from) return
   const ranMeanwhile = now - node.runningSince > wall - news.until
+  // This node started after the force had ended. That matters only if the forced side promoted a replica,
+  // whose writes a service that runs here may lack.
   if (!ranMeanwhile && !(news.hasPromoted && step.above.isOwner(node))) return
   const detail = `${node.self.name} continued without knowing of the force, which ended with a restart of ${nameOf(node, from)}`
   announceOverlap(step, { id, site, detail })
@@ -88,7 +109,10 @@ export function onForceNewsHeard(step: ServiceStep, from: NodeId, id: string): v
   persist(step, { forceNews: to.length > 0 ? { ...forceNews, to } : undefined })
 }
 
-/** Unlike `send`, this also reaches the nodes that have not yielded. */
+/**
+ * Sends a message about a force. Unlike `send`, this also reaches nodes that were said to be off and have not
+ * accepted the force, to which all other traffic is blocked. Older agents get nothing.
+ */
 export function sendForceMessage(step: ServiceStep, to: NodeId, message: SiteMessage): void {
   const { sessions } = step.node
   if ((versionWith(sessions, to) ?? 0) < forcesQuorum) return

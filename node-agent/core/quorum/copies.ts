@@ -1,4 +1,16 @@
-/** How a node lets the witness distinguish it from a copy, and how it learns of copies (SPEC CP3 to CP6). */
+/**
+ * Helps the witness to tell this node from a copy of its machine, and passes on what it finds (SPEC CP3 to
+ * CP6).
+ *
+ * A cloned machine or a restored backup has the node's keys and state, so to the witness it looks like a
+ * restart. It could get the witness's vote and run services beside the real node. So each post names this
+ * start of the agent, and says whether any peer has answered it. The witness refuses the claims of a start
+ * that is alone while the node's ring is still reporting.
+ *
+ * That decision is the witness's. This file supplies the two facts, and spreads the reported copies to the
+ * members for display. It also answers `quorumbeat witness reclaim`, with which an operator confirms that no
+ * copy is running, so that the witness accepts a node again that a copy has displaced.
+ */
 import type { NodeId } from "../../../protocol/units.ts"
 import { tellsOfCopies } from "../../../protocol/version.ts"
 import type { Reply, Summary } from "../../../protocol/witness/summaries.ts"
@@ -19,6 +31,7 @@ export function startToPost({ startId, sessions, peers }: QuorumState): Pick<Sum
 /** Only the coordinator posts regularly, so it informs the members. Older agents do not know the message. */
 export function noteCopies(step: QuorumStep, { copies = [] }: Reply): void {
   const { node } = step
+  // This node is not the acting coordinator, or the members know this list already.
   if (!isDriving(node) || copies.join() === (node.view?.copies ?? []).join()) return
   if (ringVersion(node) < tellsOfCopies) onCopiesDelivered(node, copies)
   else if (beginAct(node, "copies")) order(step, { kind: "copies", nodes: copies })
@@ -38,6 +51,7 @@ export function noteReclaim(node: QuorumState, request: number, post: number): v
 export function endReclaim(step: QuorumStep, post: number, failure: string | undefined): void {
   const { node } = step
   const { reclaim } = node.witness
+  // No operator waits for this post.
   if (reclaim?.post !== post) return
   node.witness = { ...node.witness, reclaim: undefined }
   step.effects.push({ kind: "answer-operator", request: reclaim.request, result: resultOf(failure) })

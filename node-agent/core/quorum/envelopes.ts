@@ -1,8 +1,20 @@
 /**
- * Seals what a node leaves at the witness, and opens what comes back (SPEC K12, LC28, VL9).
+ * Encrypts what a node leaves at the witness, and decrypts what comes back (SPEC K12, LC28, VL9).
  *
- * The host and the simulator pass each post and each reply through here, outside `step`. So the core and its
- * flight records see only content that a node has written.
+ * Nodes use the witness as a mailbox for nodes that they cannot reach. It keeps the configuration (the
+ * *document*), checkpoints of decisions that belong to a lease (*memos*), and lists of database positions
+ * (`marks`) and of operators' standing `orders`. The witness is trusted to vote, but not to read these or to
+ * make them up. So each is *sealed* in an *envelope*: a clear label, and authenticated ciphertext under a key
+ * derived from the ring key, which the witness never has.
+ *
+ * The cluster's name is authenticated too, and for a memo its lease and version, so an envelope does not open
+ * in another place. What does not open is passed on as empty or refused. The witness can still withhold an
+ * envelope or return an older one. One exception remains: while a peer may run an older agent, memos are
+ * clear, and the witness could forge them (`sealing.ts`).
+ *
+ * The host and the simulator pass each post (`Summary`) and each reply through here, outside `step`, so the
+ * core and its flight records never see ciphertext. A claim of kind `voice` asks for the witness's vote for
+ * the site's quorum.
  */
 import {
   type Envelope,
@@ -60,6 +72,7 @@ export function sealSummary(node: QuorumState, [key]: EnvelopeKeys, clear: Summa
   }
 }
 
+/** Seals a list, in several parts if one envelope is too small. A list that does not fit is left out. */
 function sealList(node: QuorumState, key: EnvelopeKey, summary: Summary, name: SealedList): Summary {
   const list = summary[name]
   if (list === undefined || !("text" in list)) return summary
@@ -97,15 +110,18 @@ function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): Leas
     const length = text.length > sealedMemoCharactersMax ? text.length : 0
     return { ...claim, memo: { base, text: envelope(text, "").padEnd(length) } }
   }
+  // Memos are clear for now. A ticket's memo is sent as it is.
   if (claim.kind !== "voice") return claim
-  // Older agents ignore the field, and a node that has switched already needs it (SPEC N5.3).
+  // The site's memo gets an empty envelope that authenticates it. Older agents ignore the field, and a node
+  // that has switched to sealed memos already needs it (SPEC N5.3).
   const signed = `${text.slice(0, -1)},"seal":"${envelope("", text)}"}`
   return signed.length > memoBytesMax ? claim : { ...claim, memo: { base, text: signed } }
 }
 
+/** Opens all envelopes. `isStale` marks content that should be sealed again with the current key. */
 export function openReply(node: QuorumState, keys: EnvelopeKeys, reply: Reply): Reply {
-  const opened = <T extends { readonly name: LeaseName; readonly memo?: Memo | undefined }>(each: T): T =>
-    each.memo === undefined ? each : { ...each, memo: openMemo(node, keys, each.name, each.memo) }
+  const opened = <T extends { readonly name: LeaseName; readonly memo?: Memo | undefined }>(lease: T): T =>
+    lease.memo === undefined ? lease : { ...lease, memo: openMemo(node, keys, lease.name, lease.memo) }
   return {
     ...reply,
     leases: reply.leases.map(opened),
@@ -131,6 +147,7 @@ function openConfiguration(
   keys: EnvelopeKeys,
   { version, checksum, document: stored, label }: RegisteredConfiguration,
 ): RegisteredConfiguration {
+  // The reply has only the label, which shows whether the stored document is under a key that this node has.
   if (stored === undefined) {
     const isStale = label !== undefined && keys.every((key) => labelOf(key) !== label)
     return { version, checksum, ...(isStale && { isStale }) }
@@ -143,13 +160,16 @@ function openConfiguration(
 function openMemo(node: QuorumState, keys: EnvelopeKeys, name: LeaseName, { version, text }: Memo): Memo {
   if (text === "") return { version, text }
   const { clear, envelope } = partsOf(text)
-  const isOpen = usesClearMemos(node)
-  if (isOpen && clear !== undefined) return { version, text: clear }
+  const acceptsClear = usesClearMemos(node)
+  // An older agent may have written it, so it is taken without proof.
+  if (acceptsClear && clear !== undefined) return { version, text: clear }
+  // Clear text without proof is no longer accepted.
   if (envelope === undefined) return { version, text: "", unopened: "clear" }
   const { label } = envelope
   const opened = open(keys, memoBinding(node, { name, version, label, signed: clear ?? "" }), envelope)
+  // It is forged, or sealed with a key that this node lacks. `sealing.ts` decides whether that matters.
   if (opened === undefined) return { version, text: "", unopened: originOf(label) }
-  const isStale = isOpen || clear !== undefined || opened.key !== keys[0]
+  const isStale = acceptsClear || clear !== undefined || opened.key !== keys[0]
   return { version, text: clear ?? opened.text, ...(isStale && { isStale }) }
 }
 
@@ -174,6 +194,7 @@ function open(
   return undefined
 }
 
+/** Who wrote a memo and when, according to its label. Nothing authenticates that if it does not open. */
 function originOf(label: string): MemoOrigin {
   const [configuration = 0, ring = 0, node = 0, incarnation = 0] = label
     .split("-")

@@ -1,4 +1,18 @@
-/** How a forced quorum, or the possibility of one elsewhere, changes the votes of a membership (SPEC FQ). */
+/**
+ * How a forced quorum, or the possibility of one elsewhere, changes the votes of a membership (SPEC FQ).
+ *
+ * An operator can tell one node, the *anchor*, that all absent nodes are off. A membership with the anchor is
+ * then *forced*: it acts without their votes. `core/force/` begins and ends that. This file has the rules
+ * that other layers ask for.
+ *
+ * The danger is that the absent nodes boot later and form a second quorum, alone or with the witness. So
+ * nodes that have just started (they are *cold*) first give a forced node time to be heard, directly or
+ * through the witness. A node that has heard of a force *yields*: it leaves the witness's vote and the
+ * tickets to the forced side. Waiting and yielding only withhold rights. They cannot help if the forced side
+ * reaches neither those nodes nor a witness that they need. That risk is the operator's (SPEC FQ11).
+ *
+ * `voiceEpoch` is the stored name of the quorum epoch, which orders the decisions of a site's memberships.
+ */
 
 import { after, type Epoch, type Instant, millis, type Ticket } from "../../../protocol/units.ts"
 import type { QuorumState } from "./state.ts"
@@ -6,7 +20,10 @@ import type { QuorumState } from "./state.ts"
 /** A force raises epochs by this much, above all that the absent nodes may have reached (SPEC FQ3). */
 export const epochLeap = 1024
 
-/** The witness has not counted a leap, so claims name it. Far higher epochs are a faulty witness's. */
+/**
+ * The witness knows nothing of a leap, so a claim names the epoch that the grant must exceed. An epoch far
+ * beyond any leap came from a faulty witness, and is not passed on.
+ */
 export function epochToExceed({ ordered: { voiceEpoch } }: QuorumState): { readonly above?: Epoch } {
   return voiceEpoch >= epochLeap && voiceEpoch < 2 ** 31 ? { above: voiceEpoch } : {}
 }
@@ -15,7 +32,10 @@ export function isForced({ view }: Pick<QuorumState, "view">): boolean {
   return view?.isForced === true
 }
 
-/** Whether decisions need not be stored at other voters. That ends when the end of the force is ordered. */
+/**
+ * Whether decisions take effect without being stored at the witness or other sites first. That ends as soon
+ * as the end of the force is ordered, so that no decision slips in behind the last check (`force/end.ts`).
+ */
 export function decidesAlone({ view }: QuorumState): boolean {
   return view?.isForced === true && !view.underWay.has("unforce")
 }
@@ -35,6 +55,7 @@ const forcedPostWait = millis(forcedPostInterval + 500)
 /** Time after a start in which a forced node can make itself heard: three hellos (SPEC FQ6). */
 export const coldWait = millis(1_500)
 
+/** Before this instant, a membership that lacks a node of its site does not act. */
 export function coldUntil({ runningSince }: QuorumState): Instant {
   return after(runningSince, coldWait)
 }
@@ -46,12 +67,16 @@ export function coldClaimsFrom({ witness }: QuorumState): Instant | undefined {
 
 /** Whether a cold membership has to do without the witness's vote for now (SPEC FQ6.2). */
 export function mayBeForcedElsewhere(node: QuorumState, now: Instant): boolean {
+  // This node knows of the force already, so there is nothing to wait for.
   if (node.forced !== undefined) return false
   const from = coldClaimsFrom(node)
   return from === undefined || now < from
 }
 
-/** The membership needs the witness, and no member has had quorum since its agent started. */
+/**
+ * The membership is too small for quorum without the witness, and no member has had quorum since its agent
+ * started. A whole site that `asksWitness` after a loss of stored state has no absent node to wait for.
+ */
 export function isColdHalf({ view, ordered }: QuorumState): boolean {
   return view?.standing.kind === "needs-witness" && !view.asksWitness && ordered.number.ring === 0
 }

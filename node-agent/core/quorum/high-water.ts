@@ -1,6 +1,16 @@
 /**
- * Learns high-water marks, and passes them on to the members and the witness (SPEC RS36, W29). The highest
- * mark wins, so marks may arrive late, twice or in any order.
+ * Keeps the high-water marks of replicated databases, and passes them on to members, other sites and the
+ * witness (SPEC RS36, W29).
+ *
+ * The cluster records which replicas are in sync, but a replica's disk may have been restored or replaced
+ * since. So the primary regularly makes a *mark*: a position that it and its synchronous replicas had on
+ * disk. A replica below the highest known mark lacks data, and is not promoted (`service/replicas/` checks
+ * that). Marks are compared first by *history*, a number that rises when the data starts a new line, as after
+ * an operator has accepted a loss.
+ *
+ * A mark states a past fact and the highest one wins, so marks need no agreement. They may arrive late, twice
+ * or in any order. A lost mark only leaves a lower one, which weakens this extra check but refuses no good
+ * data. Marks at the witness are encrypted with the ring key, so it can withhold them but not forge them.
  */
 
 import { sharesMarks } from "../../../protocol/version.ts"
@@ -18,7 +28,10 @@ import type { QuorumState, QuorumStep, View } from "./state.ts"
 /** Reports and posts have room for the marks of this many services. */
 const marksMax = 32
 
-/** Stores the mark if it is news. Returns whether it is the highest now. */
+/**
+ * Stores the mark if it is the highest of its service, or the highest that names this node (`own`). Returns
+ * whether it is the new highest.
+ */
 export function learnMark(
   { node, effects }: Step,
   mark: HighWaterMark | undefined,
@@ -89,17 +102,20 @@ export function noteWitnessMarks(step: QuorumStep, { marks = [] }: Reply): void 
 export function marksToPost(node: QuorumState, view: View): Pick<Summary, "marks"> {
   const own = marksToSend(node)
   const { marks: stored } = node.witness
+  // There is nothing to offer, or this node has not yet read what its post would replace.
   if (own === undefined || stored === undefined) return {}
-  // A node that was rolled back may lack the ring key of higher marks.
-  if (stored.some(({ text }) => text === "") && !own.some((mark) => isOfOpenPrimary(view, mark))) return {}
+  // A stored list did not decrypt. This node may have been rolled back and lack the key of higher marks, so
+  // it replaces them only once a primary in this membership has made a mark.
+  if (stored.some(({ text }) => text === "") && !own.some((mark) => isOfCurrentPrimary(view, mark))) return {}
   const current = marksIn(stored.filter(({ isStale }) => isStale !== true))
   const isStored = (mark: HighWaterMark) =>
     current.some((each) => each.service === mark.service && !isHigher(mark, each))
   return own.every(isStored) ? {} : { marks: { base: stored.at(-1)?.version ?? 0, text: asciiJson(own) } }
 }
 
-function isOfOpenPrimary({ phases }: View, { service, epoch }: HighWaterMark): boolean {
-  return [...phases.values()].some((each) => each.get(service)?.epoch === epoch)
+/** Whether a member reports the service at the epoch of the assignment under which the mark was made. */
+function isOfCurrentPrimary({ phases }: View, { service, epoch }: HighWaterMark): boolean {
+  return [...phases.values()].some((ofMember) => ofMember.get(service)?.epoch === epoch)
 }
 
 function marksIn(opened: readonly Memo[]): readonly HighWaterMark[] {

@@ -1,4 +1,14 @@
-/** Scheduled work of the quorum layer. `core/witness.ts` decides what is posted to the witness. */
+/**
+ * The work that the quorum layer does after each event. None of it needs a timer of its own.
+ *
+ * This layer decides whether a membership may act for its site. Start with `rights.ts`, which says when it
+ * has quorum, and `quorum-lease.ts`, which gets the witness's vote. `memo.ts` carries decisions between
+ * memberships that share no node, and `pin.ts` detects a witness that has lost its state. `core/witness.ts`
+ * builds the posts to the witness and dispatches its replies.
+ *
+ * The tasks below are housekeeping. If one runs late, a vote is withheld, an alert is delayed or an upgrade
+ * is noted later, but no right lasts longer.
+ */
 
 import { type Due, noWakeUp } from "../step/due.ts"
 import { relayEvents } from "./event-relay.ts"
@@ -7,10 +17,13 @@ import type { QuorumStep } from "./state.ts"
 import { endAmnesia } from "./view.ts"
 
 export const quorumDue = {
-  /** Work that waits for the end of amnesia has its own timer (`recovery/`). */
+  /**
+   * Ends *amnesia*: the time in which a node that lost its stored state may not vote for a ticket, because a
+   * vote that it has forgotten may still be in use. Work that waits for this has its own timer (`recovery/`).
+   */
   amnesia: { run: endAmnesia, next: noWakeUp },
   /** Events of this node reach the witness through the coordinator. */
   events: { run: relayEvents, next: noWakeUp },
-  /** Depends only on sessions, keys and the membership, which events change. */
+  /** Notes upgraded peers and new ring keys, which decide how state at the witness is encrypted. */
   sealing: { run: trackSealing, next: noWakeUp },
 } satisfies Record<string, Due<QuorumStep>>

@@ -1,4 +1,15 @@
-/** The services and nodes on a member's path to a voter (SPEC W25). For display only. */
+/**
+ * Finds out whether a member's path to a voter depends on something that fails together with the need for
+ * that vote (SPEC W25).
+ *
+ * For example, a node may reach the witness through a gateway that is a virtual IP of this cluster, or an
+ * address of its peer. When the peer dies, the node needs the witness's vote and has just lost the path to
+ * it. Members report their routes, and this file compares each gateway, source and server address with the
+ * addresses of services and nodes. The one that has the address is its *provider*.
+ *
+ * The result goes only into the status and the forecast of failures. No right depends on it, so a mistake
+ * gives a false or a missing warning.
+ */
 import { zoned } from "../../../protocol/configuration/address.ts"
 import { virtualIpsOf } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { NodeConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
@@ -44,6 +55,7 @@ export function dependencyOf(
       return provider !== undefined && outage(provider) ? [{ role, address, provider }] : []
     })[0]
   const paths = pathReportOf(node, member)?.paths ?? []
+  // A report lists the path in use first.
   const [inUse, ...others] = paths.filter((path) => path.to === to).map(cutOf)
   return inUse && { member, to, ...inUse, hasAlternative: others.includes(undefined) }
 }
@@ -57,19 +69,21 @@ function providerOf(
 ): Provider | undefined {
   const { config, self, kinds } = node
   const nodes = config.nodes.filter(({ site }) => site === self.site || role === "server")
-  const service = config.services.find((each) => {
-    const hosts = nodes.filter(({ id }) => each.nodes.includes(id))
-    return hosts.length > 0 && virtualIpsOf(serviceOn(each, hosts), kinds).some((ip) => zoned(ip) === address)
+  const service = config.services.find((candidate) => {
+    const hosts = nodes.filter(({ id }) => candidate.nodes.includes(id))
+    return (
+      hosts.length > 0 && virtualIpsOf(serviceOn(candidate, hosts), kinds).some((ip) => zoned(ip) === address)
+    )
   })
   if (service !== undefined) return { kind: "service", service }
   // Behind NAT, `wan` is an address of the site's router.
-  const addressesAt = (each: NodeConfig) =>
-    each.site === self.site
+  const addressesAt = (peer: NodeConfig) =>
+    peer.site === self.site
       ? [
-          ...addressesOf([{ ...each, wan: each.wanBind ?? each.wan }]),
-          ...(pathReportOf(node, each.id)?.addresses ?? []),
+          ...addressesOf([{ ...peer, wan: peer.wanBind ?? peer.wan }]),
+          ...(pathReportOf(node, peer.id)?.addresses ?? []),
         ]
-      : [each.wan?.host]
+      : [peer.wan?.host]
   const other = nodes.find((each) => each.id !== member && addressesAt(each).includes(address))
   return other && { kind: "node", node: other }
 }

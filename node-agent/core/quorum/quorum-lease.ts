@@ -1,6 +1,23 @@
 /**
- * The quorum lease at the witness (SPEC VL; `voice` in names): a view that needs the witness claims it, and a
- * view that no longer needs it releases it.
+ * Claims, uses and releases the *quorum lease*: the witness's vote for a site (SPEC VL). In stored and sent
+ * names it is called `voice`.
+ *
+ * A membership (a `view`) with too few votes for a majority needs the witness, as it would need qdevice. Its
+ * coordinator claims the vote for this one ring, and renews it by posting the claim again. The witness gives
+ * it to another ring only in three cases:
+ *
+ * 1. It is vacant or was released.
+ * 2. The claimant was a member of the holding ring and is now in a later one. It has left the old ring, so
+ *    that ring's own lease runs out, and the new view waits for that before it acts.
+ * 3. The claimant has seen the lease go unrenewed for its whole TTL (`watch.ts`).
+ *
+ * The holder counts the TTL from when it sent the claim, and a rival from when it saw the result. So the
+ * holder's deadline passes first, and the witness needs no clock.
+ *
+ * Two holders may share no node, so the lease also carries the *memo*, a checkpoint of the site's decisions
+ * (`memo.ts`). A grant gives quorum only once the coordinator has sent first the memo, and then the
+ * announcement of the grant, in the ring's total order. Each new grant has a higher *epoch*, which ranks the
+ * decisions made under it above earlier ones.
  */
 
 import { votesOf } from "../../../protocol/configuration/votes.ts"
@@ -30,11 +47,19 @@ export function storeQuorumEpoch(step: QuorumStep, voice: Epoch): number | undef
   return node.durable.written < node.durable.voiceWrite ? node.durable.voiceWrite : undefined
 }
 
-/** Claims or renews the quorum lease for the current view; undefined: the view needs none. */
+/**
+ * The claim or renewal for the next post; undefined: none is to be sent. `text` is the current memo, which is
+ * included unless the witness has it already.
+ */
 export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseClaim | undefined {
   const { node, now } = step
+  // A majority does not need the vote, and it would not be enough for a minority.
   if (view.standing.kind !== "needs-witness") return undefined
-  if (yieldsQuorumLease(node) || (isColdHalf(node) && mayBeForcedElsewhere(node, now))) return undefined
+  // An operator has forced quorum on another node of this site.
+  if (yieldsQuorumLease(node)) return undefined
+  // The members have just started, and such a forced node may not have reached the witness yet.
+  if (isColdHalf(node) && mayBeForcedElsewhere(node, now)) return undefined
+  // This node could not decrypt the memo, so it leaves the lease to nodes that can.
   if (view.memo.missing !== undefined && view.memo.missing.retryAt > now) return undefined
   const name = quorumLease(node.self.site)
   const seen = node.witness.watches.get(name)
@@ -55,21 +80,25 @@ export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseCl
 }
 
 /**
- * A view that is quorate by its own members releases the lease of an earlier view that shared a member, so
- * that the next claim is granted immediately (SPEC VL7).
+ * A view that is quorate by its own members releases the lease of an earlier view, so that the next claim is
+ * granted immediately (SPEC VL7). That is safe because this node has left the earlier ring, and having quorum
+ * means that the wait for that ring's leases is over.
  */
 export function quorumRelease(node: QuorumState, view: View, step: QuorumStep): LeaseClaim | undefined {
   if (view.standing.kind !== "majority-alone" || !hasQuorum(node, step.now)) return undefined
   const name = quorumLease(node.self.site)
   const watch = node.witness.watches.get(name)
   const holder = watch?.lease?.holder
+  // No other ring is known to hold the lease.
   if (watch === undefined || holder?.kind !== "view" || sameRing(holder.ring, view.ring)) return undefined
+  // This node can vouch only for an earlier ring in which it was a member.
   if (!holder.members.includes(node.self.id) || view.ring.sequence <= holder.ring.sequence) return undefined
   log(step, "debug", "voice-release", { held_by: ringKey(holder.ring) })
   const by = { kind: "view", ring: view.ring, members: view.members, majorityAlone: true } as const
   return { kind: "release", name, epoch: watch.epoch, by, stopped: false }
 }
 
+/** The witness has granted or renewed the lease in answer to `sent`. It is valid until `until`. */
 export function onQuorumLease(
   step: QuorumStep,
   answer: LeaseAnswer & { kind: "granted" | "renewed" | "repeated" },
@@ -78,11 +107,15 @@ export function onQuorumLease(
 ): void {
   const { node, now } = step
   const { view } = node
+  // The grant is for a ring that has been replaced.
   if (view === undefined || sent.ring === undefined || !sameRing(sent.ring, view.ring)) return
+  // A forced quorum at this site has become known since the claim was sent.
   if (yieldsQuorumLease(node)) return
+  // The memo cannot be decrypted, so this view would act without knowing earlier decisions.
   if (!admitMemo(step, answer.memo)) return
-  // An accepted object may repeat the number of an earlier grant that is announced already. Then only
-  // the next view can announce the new one.
+  // An operator has accepted a replaced witness, which counts epochs from the start. If it repeats an epoch
+  // of this view, the new grant would pass for announced already. So a new ring is formed, which claims
+  // again.
   if (view.renumbered === true && [view.quorateAt, view.voice.epoch].includes(answer.epoch)) {
     if (view.coordinator === node.self.id && node.membership.kind === "operational")
       enterGather(step, "witness-accepted", undefined)
@@ -101,10 +134,11 @@ export function onQuorumLease(
       own: view.coordinator === node.self.id,
       epoch: answer.epoch,
       grantedAt: isBack ? now : (view.voice.grantedAt ?? now),
-      // A vacant lease, or one moved from a previous ring, needs no wait: the rights of earlier owners
-      // expired with their rings. But this node does not know how another coordinator obtained an earlier
-      // grant, and a lease that an accepted object reports as vacant may have been held at its predecessor.
-      // Both cases are treated as waited out.
+      // `waitedOut` makes fencing delays count from this grant, because an earlier holder may have acted
+      // until then. A vacant lease, or one moved from a previous ring, needs no such delay: the rights of
+      // earlier owners expired with their rings. But this node does not know how another coordinator obtained
+      // an earlier grant, and a lease that a replaced witness reports as vacant may have been held at its
+      // predecessor. Both cases are treated as waited out.
       waitedOut: first
         ? sent.waited || answer.kind !== "granted" || node.witness.believeFrom !== undefined
         : isBack || view.voice.waitedOut,
@@ -126,9 +160,10 @@ export function onQuorumLease(
   log(step, "info", "voice-granted", { epoch: answer.epoch, until: Math.round(elapsed(now, until)) })
 }
 
-/** Another member reported the deadline of the grant that it holds for this view. */
+/** The token has brought the deadline of the grant that another member obtained for this view. */
 export function learnQuorumLease({ node, now }: QuorumStep, epoch: Epoch, deadline: Instant): void {
   const { view, ring } = node
+  // The token is of another ring than the view, or this node has the grant from the witness itself.
   if (view === undefined || ring === undefined || !sameRing(view.ring, ring.id) || view.voice.own) return
   // The wait for others is measured from receipt, and restarts if the lease was lost and granted again.
   const isKnown = view.voice.epoch === epoch

@@ -1,6 +1,14 @@
 /**
- * Checks a reply of the witness against what this node knows, before any part of it is used (SPEC W26). The
- * signature only shows who sent it, and the schema only that each field has its form.
+ * Checks a reply of the witness against what this node knows, before any part of it is used (SPEC W26).
+ *
+ * The signature only shows who sent a reply, and the schema only that each field has its form. A faulty or
+ * hostile witness could still do lasting damage. Each grant of one of its votes (a *lease*) has an *epoch*,
+ * which nodes store and never lower. One huge epoch would exhaust the counter, even for a cluster that does
+ * not need the witness. So a reply with an impossible value is rejected whole, and entries for unknown sites,
+ * tickets or nodes are left out.
+ *
+ * Rejecting is safe, because it is the same as a lost reply: no vote is gained or extended. These checks
+ * cannot detect a witness that gives a plausible vote to two sides (SPEC I8).
  */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import {
@@ -39,13 +47,18 @@ export function usablePart(
   const isPlausible =
     // The token carries these digits as a number.
     /^[0-9a-f]{8}/.test(reply.witness) &&
+    // No epoch can be released before it was granted.
     leases.every((lease) => isInRange(lease) && lease.releasedEpoch <= lease.epoch) &&
     answers.every((answer) => answer.kind === "refused" || isInRange(answer))
   if (!isPlausible) return undefined
+  // The nodes for which the witness sees two agents, as after cloning a machine.
   const copies = [...new Set(reply.copies)].filter((copy) => config.nodes.some(({ id }) => id === copy))
   return { ...reply, leases, answers, copies }
 }
 
+/**
+ * Whether the lease is the witness's vote for the quorum of a configured site, or for a configured ticket.
+ */
 export function isLeaseOf({ sites, tickets }: ClusterConfig, lease: LeaseName): boolean {
   return (
     sites.some(({ name }) => quorumLease(name) === lease) ||

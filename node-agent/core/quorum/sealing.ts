@@ -1,6 +1,20 @@
 /**
- * Decides when a node switches to sealed memos (SPEC N5), and which memos it can do without (SPEC VL10).
- * Both follow from sessions and memberships alone, so the witness has no say in them.
+ * Decides when a node switches to encrypted memos (SPEC N5), and which unreadable memos it can do without
+ * (SPEC VL10).
+ *
+ * The *memo* is a checkpoint of the site's decisions at the witness. It informs a membership (`view`) that
+ * gets the witness's vote and shares no node with the previous holder. Memos are *sealed* (encrypted and
+ * authenticated) with the ring key, so that the witness can neither read nor forge them. That raises two
+ * questions:
+ *
+ * - Older agents read only clear memos. So a node keeps a list of peers that may be older, and uses clear
+ *   memos until it is empty. Only an authenticated datagram from a peer adds to the list at run time, so the
+ *   witness cannot talk a node into clear memos.
+ * - A memo may not open, for example after a key rotation. Ignoring it could lose decisions, and always
+ *   refusing it would block the site. So after each change of keys or versions, a node stores its *floor*:
+ *   the first quorate view with a majority of its own in which no member has lost its stored state. That view
+ *   shares a node with every earlier quorate one, so it knows all that an earlier memo could tell. A memo
+ *   from before the floor is ignored. With a later one, the witness's vote is not used.
  */
 import type { NodeId } from "../../../protocol/units.ts"
 import { sealsAtWitness } from "../../../protocol/version.ts"
@@ -36,11 +50,13 @@ export function trackSealing(step: QuorumStep): void {
   const { node, now } = step
   const { view, config, sessions, rotation } = node
   const { sealing } = node.durable.state
+  // Only a majority whose members all have their stored state can be a floor.
   if (sealing === undefined || view?.standing.kind !== "majority-alone" || view.recordLost.length > 0) return
   const key = rotation.keys?.key ?? String(sessions.keyRing.active)
   const keyCount = sessions.keyRing.accepted.length
   const older = sealing.older.filter((id) => mayBeOlder(node, view, id))
   const isUpgraded = older.length < sealing.older.length
+  // Neither versions nor keys have changed since the last floor.
   if (!isUpgraded && sealing.floor?.key === key && sealing.floor.keyCount === keyCount) return
   if (!hasQuorum(node, now)) return
   const members = [...view.incarnations].map(([id, incarnation]) => ({ node: id, incarnation }))
@@ -49,25 +65,35 @@ export function trackSealing(step: QuorumStep): void {
   if (isUpgraded) postSoon(node)
 }
 
+/** Whether a peer stays on the list of older agents. */
 function mayBeOlder({ config, self, sessions }: QuorumState, view: View, id: NodeId): boolean {
   const site = config.nodes.find((each) => each.id === id)?.site
+  // It was removed from the cluster.
   if (site === undefined) return false
+  // An absent node of this site may have written a clear memo that the floor would not cover.
   if (site === self.site && !view.members.includes(id)) return true
   return (versionWith(sessions, id) ?? 0) < sealsAtWitness
 }
 
 /**
- * Whether the site's memo did not open, and may hold decisions that this node lacks. The origin is not
- * authentic, but a false one does no more than an empty memo or a withheld vote.
+ * Whether the site's memo did not open, and may hold decisions that this node lacks. `origin` is the clear
+ * label that names its writer. It is not authentic, but a false one does no more than an empty memo or a
+ * withheld vote, which the witness can cause anyway.
  */
 export function isMemoMissing(node: QuorumState, { version, unopened: origin }: Memo): boolean {
+  // It did open, or this node has read or written this version.
   if (origin === undefined || version === node.memoVersion) return false
   const { floor } = node.durable.state.sealing ?? {}
+  // A clear memo is from before the switch to sealing, and so from before any floor.
   if (origin === "clear") return floor === undefined
+  // This run of the agent wrote it.
   if (origin.node === node.self.id && origin.incarnation === node.incarnation) return false
+  // Nothing shows that it is obsolete.
   if (floor === undefined) return true
+  // It was written no later than the floor.
   if (origin.ring <= floor.ring) return false
-  // Ring sequences start again at a site that was rebuilt.
+  // A higher ring sequence may still be older, because sequences start again at a site that was rebuilt. The
+  // writer's configuration version or its number of starts (`incarnation`) shows that.
   const writer = floor.members.find((member) => member.node === origin.node)
   if (writer === undefined) return origin.configuration >= floor.configuration
   return origin.incarnation >= writer.incarnation

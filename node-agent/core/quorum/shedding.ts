@@ -1,4 +1,18 @@
-/** Which events the coordinator posts, and when, while the witness sheds load (SPEC A21). */
+/**
+ * Decides which events the coordinator posts to the witness, and when, while the witness sheds load (SPEC
+ * A21).
+ *
+ * The witness both votes and turns the nodes' events into alerts. When its daily quota runs low or its alert
+ * tables fail, it saves what is left for votes, and names a level in its replies:
+ *
+ * - `history`: it drops events that only go into the history. Nodes stop sending those, and repeats.
+ * - `reserve`: only the quota for votes is left, and it stores no events.
+ * - `failure`: it cannot store events.
+ *
+ * At the last two levels a reply is no receipt, so the events stay queued and are posted again when the level
+ * ends. At every level, events wait for the next regular post (the *keepalive*) unless they are critical.
+ * Claims for votes never wait, so a mistake here delays or loses an alert, but affects no right.
+ */
 import { isCritical, isHistory, withoutRepeats } from "../../../protocol/events/queue.ts"
 import type { Reply, ReportedEvent } from "../../../protocol/witness/summaries.ts"
 import { dropEvents, report } from "../step/notices.ts"
@@ -18,6 +32,7 @@ export function eventsToPost(node: QuorumState): readonly ReportedEvent[] {
 export function hasUrgentEvent(node: QuorumState): boolean {
   const { shedding } = node.witness
   if (shedding === undefined) return node.unsent.length > 0
+  // A critical event goes at once, but not in two posts in a row, so that a storm cannot use up the quota.
   return !shedding.hasPostedCritical && notPosted(node).some(isCritical)
 }
 
@@ -28,6 +43,7 @@ export function noteReceipt(step: QuorumStep, { shedding: level }: Reply, ids: r
   const hasPostedCritical = node.unsent.some((event) => ids.includes(event.id) && isCritical(event))
   const isStored = level === undefined || level === "history"
   if (isStored) dropEvents(node, ids)
+  // The usual case: the witness sheds nothing, and did not before.
   if (level === undefined && before === undefined) return
   const posted = isStored ? [] : [...(before?.unstored ?? []), ...ids]
   const unstored = node.unsent.map(({ id }) => id).filter((id) => posted.includes(id))

@@ -1,4 +1,17 @@
-/** The initial quorum state: no view, and the witness as stored in the durable record. */
+/**
+ * The quorum state of an agent that has just started.
+ *
+ * It has no membership (`view`) and no lease, so it has no quorum until it has joined a ring and the votes
+ * are counted again. Rights are never restored from disk, because their deadlines were on a clock of the
+ * previous run. Besides the operators' standing orders, only what restricts the node is restored:
+ *
+ * - the highest quorum epoch that it has used (`voiceEpoch`), so that later decisions outrank earlier ones;
+ * - the id of the witness that it trusts (the *pin*), or that this id was lost, so that it does not accept
+ *   votes from a replaced witness that has forgotten its grants;
+ * - whether it was waiting for the leases of such a replaced witness to expire.
+ *
+ * `state.ts` explains the other fields.
+ */
 
 import { after, type Instant } from "../../../protocol/units.ts"
 import { initialState } from "../replicated/apply.ts"
@@ -14,6 +27,7 @@ export function startQuorum(
   now: Instant,
 ): Omit<QuorumState, Exclude<keyof RingState, "view">> {
   const { witness, voiceEpoch, pinLost } = durable.state
+  // How much of the wait had passed is unknown, so it begins again (SPEC W6).
   const believeFrom =
     witness?.waits === true ? after(now, longestLease({ config, configuration })) : undefined
   return {

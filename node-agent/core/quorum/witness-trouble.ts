@@ -1,4 +1,16 @@
-/** Whether the witness would give its vote if needed. For display only; no right depends on it. */
+/**
+ * Predicts whether the witness would give its vote if a failure made it necessary, and words the reason if
+ * not.
+ *
+ * A healthy cluster does not use that vote, so a broken path to the witness would otherwise show only during
+ * a failover. *Trouble* means that the vote is known to be unavailable, and *doubt* that no member is known
+ * to reach the witness. The result goes only into the status and the forecast. No right depends on it, so a
+ * mistake gives a false or a missing warning.
+ *
+ * The `pin` is the id of the witness that this node trusts. A witness with another id, or one that has lost
+ * state, is in `quarantine`, and its votes are ignored (`pin.ts`). A member's `uplink` is the state of its
+ * path to the witness. An `outage` is the assumed failure, which may cut that path too.
+ */
 import type { NodeId } from "../../../protocol/units.ts"
 import { dependencyOf, dependencyText, type Outage } from "./path-dependencies.ts"
 import type { QuorumState } from "./state.ts"
@@ -25,6 +37,7 @@ export function witnessTrouble(
     return uplink !== "failing" && !refused.includes(id) && !(isOwn && witness.lost)
   }
   const cuts = members.filter(reaches).map((id) => dependencyOf(node, id, "witness", outage))
+  // One member is enough whose path survives the outage, or that has another path to try.
   if (cuts.some((cut) => cut === undefined || cut.hasAlternative)) return undefined
   const why = cuts[0] === undefined ? "the witness is unreachable" : dependencyText(node, cuts[0])
   return `the witness's vote would be needed, but ${why}`
@@ -40,6 +53,7 @@ export function witnessDoubt(
   const hasReached = (id: NodeId): boolean =>
     (id === self.id ? health : peers.get(id)?.health)?.uplink === "ok" && !witness.refused.includes(id)
   const cuts = members.filter(hasReached).map((id) => dependencyOf(node, id, "witness", outage))
+  // A member has reached the witness on a path that survives the outage.
   if (cuts.includes(undefined)) return undefined
   return cuts[0] !== undefined
     ? `the witness's vote would be needed, but ${dependencyText(node, cuts[0])}, and no other path has been confirmed`

@@ -1,4 +1,10 @@
-/** The initial service state of a node. */
+/**
+ * The service state of an agent that has just started.
+ *
+ * A service may have outlived the previous agent, so none is assumed to be stopped. Each begins as `unknown`,
+ * without an assignment (`epoch`) and without a right to run, until the control process, which runs the
+ * resource agents, has probed it. `state.ts` explains the fields.
+ */
 import { after, type Instant, type ServiceName } from "../../../protocol/units.ts"
 import type { ChangeState } from "../configuration/state.ts"
 import type { StepState } from "../step/state.ts"
@@ -26,6 +32,7 @@ export function startServices(
     clones: new Map(),
     fencing: [],
     fenceCalls: [],
+    // A peer that has not been seen yet may still be booting, so it is not powered off at once.
     fenceUnseenNodesFrom: after(now, startupGrace),
     deadDevices: new Map(),
     gateFault: undefined,

@@ -1,7 +1,15 @@
 /**
- * The takeover terms of a service, as set by a configuration file (SPEC S27): which nodes and sites may run
- * it, and how long until an absent owner is fenced. A node keeps the terms of its previous files until the
- * service has been assigned under the current one.
+ * Keeps a takeover safe while the nodes have different configuration files (SPEC S27).
+ *
+ * The *terms* of a service are what a node relies on when it takes the service over: which nodes and sites
+ * may run it, who votes on its ticket, and how long it takes until an absent owner is fenced. If
+ * `cluster.toml` is edited on one node after another, an absent owner may still run under an old file, for
+ * example with a longer watchdog timeout. Waiting only as long as the new file says would start the service
+ * twice.
+ *
+ * So a node keeps the terms of its previous files until the service has been assigned under the current one,
+ * and members report theirs to each other. Differing terms are merged into the strictest: all nodes of
+ * either, and the longer wait. Merging can therefore delay or block a takeover, but never hasten it.
  */
 import { never } from "../../../protocol/assert.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
@@ -48,6 +56,7 @@ export interface GroupedTerms extends Omit<ServiceTerms, "service"> {
 /** Space in reports is limited. Beyond this many distinct terms, they are merged into the strictest. */
 const groupsMax = 4
 
+/** Lists equal terms once, with their services, to save space in a member's report. */
 export function groupByTerms(all: readonly ServiceTerms[]): readonly GroupedTerms[] {
   const groups = new Map<string, GroupedTerms>()
   for (const { service, ...terms } of all) {
@@ -57,14 +66,15 @@ export function groupByTerms(all: readonly ServiceTerms[]): readonly GroupedTerm
   }
   const [first, ...rest] = all
   if (groups.size <= groupsMax || first === undefined) return [...groups.values()]
-  const { service: _, ...most } = rest.reduce(strictest, first)
-  return [{ services: all.map(({ service }) => service), ...most }]
+  const { service: _, ...merged } = rest.reduce(strictest, first)
+  return [{ services: all.map(({ service }) => service), ...merged }]
 }
 
 export function ungroup(all: readonly GroupedTerms[]): readonly ServiceTerms[] {
   return all.flatMap(({ services, ...terms }) => services.map((service) => ({ service, ...terms })))
 }
 
+/** The terms of each service under this configuration. `proof` is the service's fencing method. */
 export function termsIn(config: ClusterConfig): readonly ServiceTerms[] {
   return config.services.map((service) => {
     const sites = config.tickets.find(({ name }) => name === service.ticket)?.sites ?? []
@@ -93,6 +103,7 @@ export function fencedAfter(
   owners: readonly NodeId[],
 ): Millis | undefined {
   switch (proof.kind) {
+    // The service stops itself within its margin.
     case "self-lease":
       return outlasted(proof.margin, config.timings.rho)
     case "watchdog": {
@@ -101,6 +112,7 @@ export function fencedAfter(
     // The kernel closes the gate at the end of the lease (SPEC G2).
     case "gate":
       return millis(0)
+    // Waiting proves nothing. A fence device or an operator has to confirm that the owner is off.
     case "operator":
       return undefined
     default:
@@ -126,13 +138,16 @@ export function differing(
 /** One entry per service, which combines the strictest of all its terms. */
 export function mergedTerms(all: readonly ServiceTerms[]): readonly ServiceTerms[] {
   const merged = new Map<ServiceName, ServiceTerms>()
-  for (const each of all) {
-    const known = merged.get(each.service)
-    merged.set(each.service, known === undefined ? each : strictest(known, each))
+  for (const terms of all) {
+    const known = merged.get(terms.service)
+    merged.set(terms.service, known === undefined ? terms : strictest(known, terms))
   }
   return [...merged.values()]
 }
 
+/**
+ * Terms that satisfy both. If waiting does not fence an owner under one of them, it does not in the result.
+ */
 function strictest(a: ServiceTerms, b: ServiceTerms): ServiceTerms {
   const bothFenceByWaiting = a.fencedAfter !== null && b.fencedAfter !== null
   const sameWatchdogs = JSON.stringify(a.watchdogs) === JSON.stringify(b.watchdogs)
