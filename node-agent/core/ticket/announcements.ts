@@ -7,10 +7,15 @@
  * later the other half, with no node in common. The second half could then vote for another site while the
  * first half's vote is still counted. So such a membership (`view`) first writes its state to the "memo", a
  * record at the witness that the next one receives together with its quorum. An announcement (`MemoAct`)
- * waits here until that write is confirmed. If it is lost meanwhile, nobody has relied on it: the claimant
- * asks again, or the voters wait for their votes to expire.
+ * waits here until that write is confirmed. If the membership ends first, the announcement is lost, but
+ * nobody has relied on it:
+ * - Without the vote, the claimant asks again.
+ * - Without the release, the voters wait for their votes to expire.
+ * - Without the acknowledgement, the node that took the command takes it up again in its next membership
+ *   (`service/commands.ts`). If time runs out, the operator is told that the command may still take effect.
  *
- * Names that are sent: `pledge` is a site's vote, `mandate` a ticket, and `word` a set report.
+ * A ticket is the right of one site to run some services, as in Booth, and epochs number its claims like
+ * Raft's terms. Names that are sent: `pledge` is a site's vote, `mandate` a ticket, and `word` a set report.
  */
 
 import { epoch } from "../../../protocol/units.ts"
@@ -38,7 +43,10 @@ export function afterMemo(step: TicketsStep, act: MemoAct): void {
   updateView(node, (view) => ({ memo: { ...view.memo, acts: [...view.memo.acts, act] } }))
 }
 
-/** Coordinator: makes the waiting announcements if the memo has the current state. */
+/**
+ * Coordinator: makes the waiting announcements if the memo has the current state. That state includes
+ * `plans`, the assignments of services that the coordinator is about to make.
+ */
 export function performWaitingActs(step: TicketsStep, plans: readonly Plan[]): void {
   const { node } = step
   const acts = node.view?.memo.acts ?? []
@@ -50,7 +58,7 @@ export function performWaitingActs(step: TicketsStep, plans: readonly Plan[]): v
 function performAct(step: TicketsStep, act: MemoAct): void {
   const { node } = step
   switch (act.kind) {
-    // The site's vote for itself counts no earlier than a vote for another site would.
+    // The site's vote for itself waits for the memo too, because the other half must not vote against it.
     case "own-vote":
       return countVote(step, act.ticket, act.request, act.epoch)
     case "pledge-answer": {
@@ -62,8 +70,12 @@ function performAct(step: TicketsStep, act: MemoAct): void {
         id: act.request,
         ticket: act.ticket,
         ...answer,
-        // The previous holder released the ticket with all services stopped, so the claimant need not fence.
+        // This lets the claimant skip fencing. Comparing epochs is enough, because a release raises the
+        // released epoch only if it states that no node of any site can still run the ticket's services
+        // (SPEC M11.6). If this vote is for the very next epoch, there was no holder in between.
         ...(act.epoch > 1 && released === act.epoch - 1 && { followsRelease: true }),
+        // A digest of the operator's standing orders, such as "keep this service stopped"; omitted if there
+        // are none. If a new holder's orders differ, it asks for this site's before it acts (SPEC OR4).
         orders: node.orders.digest || undefined,
       })
     }
@@ -77,12 +89,17 @@ function performAct(step: TicketsStep, act: MemoAct): void {
 
 /**
  * With its vote, a site names the newest in-sync set that it has stored for each service with replicas. So
- * the claimant learns which nodes have all acknowledged writes (`set-reports.ts`, SPEC RS23).
+ * the claimant learns which nodes have every acknowledged write (`set-reports.ts`, SPEC RS23).
+ *
+ * `counts` says whether the claimant may take the report as evidence that no newer set exists. That requires
+ * a stored set that names the ticket's current voters. A site that is new or has lost its state has none, and
+ * may have missed a set (SPEC RS26). `mark` is the highest position that the replicas are known to have had
+ * on disk, by which the claimant can detect a replica that was restored from a backup.
  */
 function sendSetReports(step: TicketsStep, vote: MemoAct & { readonly kind: "pledge-answer" }): void {
   const { node } = step
   const { to, request: id, epoch: voteEpoch } = vote
-  // A member or the claimant runs an agent from before set reports.
+  // A member or the claimant runs an agent from before set reports. Heartbeats stand in then (SPEC RS29.3).
   if (Math.min(ringVersion(node), versionWith(node.sessions, to) ?? 0) < storesSetsAtVoters) return
   for (const { name: service } of replicatedOn(node, vote.ticket)) {
     const set = storedSet(node, service)
@@ -97,10 +114,16 @@ function sendSetReports(step: TicketsStep, vote: MemoAct & { readonly kind: "ple
   }
 }
 
-/** All members know that the ticket was given up, so the voters may learn it. */
+/**
+ * All members have stopped counting the ticket's votes, so the voters (the other sites and the witness) may
+ * be freed. `stopped` says that no node can still run the ticket's services, and `next` is the site that
+ * should claim the ticket.
+ */
 function announceRelease(step: TicketsStep, release: MemoAct & { readonly kind: "release" }): void {
   const { node } = step
-  // This tells the next site that this one has no newer data (SPEC RS29).
+  // With each heartbeat, a site reports its newest in-sync sets and the epoch up to which it makes no more,
+  // which now includes the released one. The next holder may need both before it promotes a replica, so
+  // sending them early shortens its wait (SPEC RS29).
   sendHeartbeatNow(step)
   const { ticket, epoch: endedEpoch, stopped, next = null } = release
   const { site } = node.self
