@@ -9,10 +9,15 @@
  * - The vote that its site gave was renewed just now, and binds for a whole TTL.
  * - Its site has received no votes and holds nothing, until members or voters say otherwise.
  * - If the record is lost, the site may have voted for anyone. The node has "amnesia" for a whole TTL, and
- *   the site can vote only if it has quorum without this node.
+ *   the site can vote only if it has quorum without this node, or an operator forces quorum.
  *
- * A wrong assumption costs time, but gives no site a right. The epochs, which number a ticket's claims like
- * Raft's terms, are read from the record, so that they keep rising.
+ * If these assumptions are too cautious, they only delay a takeover.
+ *
+ * Epochs number a ticket's claims like Raft's terms, and must keep rising. They are read from the record, so
+ * a node that has lost it begins at 0. Such a node does not count towards quorum, unless its whole site is
+ * present, until it has learnt the epochs again from the other members or the witness (SPEC V12). The other
+ * voters also refuse any epoch below the highest that they have voted for. Epochs can still decrease if all
+ * nodes of a site, or all members of an earlier membership, lose their records (SPEC V12.10).
  *
  * `pledge` is the stored name of a site's vote. `state.ts` explains the fields.
  */
@@ -30,6 +35,9 @@ export function startTickets(
   below: StepState,
   now: Instant,
 ): Omit<TicketsState, keyof QuorumState> & Pick<TicketsState, "amnesiaUntil"> {
+  // This uses the longest TTL that a vote may still have. The record keeps that TTL, so a vote is covered
+  // even if the configuration has a shorter one by now. Without a record, the node depends on other members
+  // to report the longer TTL. If none knows it, the site is freed too early (the limit in SPEC M9.3).
   const boundUntil = after(now, voteDuration(below))
   return {
     tickets: initialTickets(below, boundUntil, now),
@@ -42,8 +50,8 @@ export function startTickets(
 }
 
 /**
- * Sets up the sites and tickets after a live change (SPEC LC18). A ticket that comes back is restored from
- * the record, as after a start.
+ * Sets up the sites and tickets after a live change of the configuration (SPEC LC18). Those that remain keep
+ * their state. A ticket that comes back is restored from the record, as after a start.
  */
 export function followTickets({ node, now }: TicketsStep): void {
   const { config, self, tickets, sites } = node
@@ -71,6 +79,7 @@ function initialSites({ sites }: ClusterConfig, own: SiteId): TicketsState["site
   return new Map(others.map(({ name }) => [name, unheardSite(name)]))
 }
 
+/** A site that has not been heard yet. It is not `silent`, which describes a site that was heard before. */
 function unheardSite(site: SiteId): RemoteSite {
   return {
     site,
@@ -89,7 +98,10 @@ function unheardSite(site: SiteId): RemoteSite {
   }
 }
 
-/** A node that starts treats each stored vote as renewed at that instant (SPEC M9). */
+/**
+ * The state of each ticket after a start. As a voter, the site is bound by its stored vote until `until`
+ * (SPEC M9). As a claimant, it begins with nothing: no epoch, no votes and no requests.
+ */
 function initialTickets(
   { config, durable }: StepState,
   until: Instant,
@@ -105,6 +117,7 @@ function initialTickets(
         {
           ticket,
           knownEpoch: known?.epoch ?? epoch(0),
+          // The site's next claim has to exceed every epoch that the record mentions.
           heardEpoch: epoch(
             Math.max(known?.epoch ?? 0, known?.givenUp ?? 0, known?.releasedEpoch ?? 0, known?.heard ?? 0),
           ),
@@ -116,18 +129,23 @@ function initialTickets(
               ? undefined
               : {
                   site: pledge.site,
+                  // The vote's number, which decides which vote is the latest if members disagree.
                   ...orderOf(pledge),
                   epoch: pledge.epoch,
                   until,
+                  // An absent node may have stored a later vote that was never announced. Unless a member can
+                  // rule that out, a renewal takes a new number, which outranks that vote (SPEC M5.5).
                   uncontestedUntil: undefined,
                 },
           ordering: undefined,
           votes: new Map(),
+          // These three track the giving back of the witness's vote (`giving-back.ts`). None is under way.
           droppedAt: undefined,
           rest: undefined,
           nextRest: now,
           epoch: epoch(0),
           gainedAt: undefined,
+          // The services for which fencing has been completed since the site gained the ticket: none so far.
           proven: [],
           claimingSince: undefined,
           otherSeen: undefined,
