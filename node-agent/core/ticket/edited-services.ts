@@ -8,9 +8,13 @@
  * its old and its new ticket have the new file. Until then its terms are "open". Waiting too long only delays
  * the start.
  *
+ * The former terms outlast that wait, because an absent owner may still have to be fenced by them. A node
+ * drops them when its membership next assigns the service to a node, which requires that all earlier owners
+ * were fenced on the former terms too (`configuration/spread.ts`).
+ *
  * Two consequences for the ticket (the right of one site to run its services, as in Booth) are here too: a
- * service that changes tickets must not fall back to a lower epoch, and a site that could start nothing
- * should not keep the ticket from the others.
+ * new claim takes account of the epochs at which its services ran under other tickets, and a site that could
+ * start nothing should not keep the ticket from the others. Epochs number the claims, like Raft's terms.
  */
 
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
@@ -21,7 +25,7 @@ import type { ServiceTerms } from "../step/service-terms.ts"
 import { lacksData, newestSet } from "./in-sync-sites.ts"
 import type { TicketState, TicketsState } from "./state.ts"
 
-/** The service's terms under earlier files; undefined if none still apply. */
+/** The service's former terms, merged into the strictest. Undefined if there are none. */
 export function oldTermsOf(
   { configuration }: TicketsState,
   { name }: Pick<ServiceConfig, "name">,
@@ -29,14 +33,15 @@ export function oldTermsOf(
   return configuration.formerTerms.find(({ service }) => service === name)
 }
 
-/** Whether some site may still use an old file. */
+/** Whether the service must not start yet, because some site may still take it over on its former terms. */
 export function isTermsOpen(node: TicketsState, service: ServiceConfig): boolean {
   const previous = oldTermsOf(node, service)
-  // The terms were not edited.
+  // The terms were not edited, or the service has been assigned since.
   if (previous === undefined) return false
-  // Nodes of this very site may still act under an old file.
+  // A site has "agreed" on a file once one of its memberships had only that file, and enough nodes that no
+  // other membership can act under an old one (SPEC S27.3). This site has not got that far.
   if (!node.configuration.isAgreed) return true
-  // Each other site must have reported that all its nodes use the file with this checksum.
+  // Each other site must have reported in a heartbeat that it has agreed on the same file as this node's.
   const { checksum } = markOf(node)
   const own = node.config.tickets.find(({ name }) => name === service.ticket)?.sites ?? []
   return [...own, ...previous.sites].some(
@@ -46,13 +51,20 @@ export function isTermsOpen(node: TicketsState, service: ServiceConfig): boolean
 
 /**
  * The highest epoch that a new claim of the ticket has to exceed. Services use the epoch as their fencing
- * token, so it must not decrease for one that ran at the epochs of another ticket before (SPEC I3).
+ * token, so it should not decrease for a service that had another ticket before (SPEC I3). `heardEpoch` is
+ * the highest epoch of a ticket that this node has heard of.
+ *
+ * This has two limits. A former ticket that is no longer in the file has no state here, and counts as 0. And
+ * a ticket that needs no new claim keeps its epoch. A service may then get a lower epoch than it had. Its
+ * earlier owners are fenced all the same, but a resource that remembers the highest token rejects the new
+ * owner until an operator resets that resource.
  */
 export function highestEpoch(node: TicketsState, { ticket, heardEpoch }: TicketState): Epoch {
   const services = node.config.services.filter((service) => service.ticket === ticket)
   const previous = services.flatMap((service) => oldTermsOf(node, service)?.tickets ?? [])
-  // Each in-sync set of replicas is numbered with the epoch at which it was made. A voter that lost its state
-  // could grant that epoch a second time, so a claim must exceed it too (SPEC RS26).
+  // An in-sync set lists the replicas that have every acknowledged write, and is numbered with the epoch at
+  // which it was made. A voter that lost its state could grant that epoch a second time, so a claim must
+  // exceed that epoch too (SPEC RS26).
   const ofSets = services.map((service) => ticketEpochOf(newestSet(node, service)?.number ?? noSet))
   return epoch(
     Math.max(heardEpoch, ...ofSets, ...previous.map((name) => node.tickets.get(name)?.heardEpoch ?? 0)),
@@ -61,7 +73,8 @@ export function highestEpoch(node: TicketsState, { ticket, heardEpoch }: TicketS
 
 /**
  * Whether no service of the ticket is assigned here and none could start, because its terms are open or this
- * site lacks its data. The site then leaves the ticket to others.
+ * site has no in-sync replica of it. The site then neither claims nor renews the ticket. An assignment counts
+ * only while its owner is a member and has not restarted its agent since (the same `incarnation`).
  */
 export function cannotRunServices(node: TicketsState, ticket: Ticket): boolean {
   const services = node.config.services.filter((service) => service.ticket === ticket)

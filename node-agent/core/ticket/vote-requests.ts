@@ -98,6 +98,8 @@ function differs(
   // The claimant's file places this node in another site, so the vote would be counted for that site.
   if (voter !== node.self.site) return true
   // The site asks itself, or both use plain files. Those may differ while they are edited one after another.
+  // A longer TTL is then refused separately, and a service whose ticket has other voters in the new file does
+  // not start until all its sites have that file (`edited-services.ts`).
   if (site === node.self.site || (!confirmed && configuration === undefined)) return false
   return (configuration ?? file) !== checksum
 }
