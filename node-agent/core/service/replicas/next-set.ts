@@ -16,12 +16,20 @@
  *   (its sites and the witness) has stored that set. The next holder asks enough voters to learn of it.
  * - A new primary is assigned together with its set, and waits for those nodes from its first write on.
  *
- * The one deliberate exception is `service accept-loss`, which reduces the set to a node of the operator's
- * choice.
+ * Two changes give up that guarantee, and both follow from an operator's action. `service accept-loss`
+ * reduces the set to a node of the operator's choice. And a set *lapses* when its service is removed or gets
+ * another data directory. `candidates.ts` then compares the data of all nodes, and the next set has only the
+ * chosen one.
  *
- * Fields of a set: `floor` is a position that all its nodes have reached. `detached` nodes do not replicate,
- * and stay in sync because the primary acknowledges nothing. `history` rises when the data may go back on
- * purpose (`marks.ts`). `forks` says where the last primaries were promoted (`data-checks.ts`).
+ * Fields of a set, besides `nodes` (the primary first) and `leaving`:
+ *
+ * - `joining` nodes are already waited for, but may lack earlier writes and are not promoted.
+ * - `detached` nodes are in the set but do not replicate. They occur only with `alone = "wait"`, the setting
+ *   that blocks writes while too few replicas are in sync. While the set lists one, the primary is ordered to
+ *   acknowledge no write at all (`instance.ts`), so the node misses none.
+ * - `floor` is a position (a primary's epoch and an offset) that all its nodes have reached.
+ * - `history` rises when the data may go back on purpose (`marks.ts`).
+ * - `forks` says where the last primaries were promoted (`data-checks.ts`).
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -55,7 +63,11 @@ import { newHistory } from "./marks.ts"
 import { hasLapsed, noPosition, scopeOf } from "./set-scope.ts"
 import { currentAssignment, missingReplicas, noSet, reportedBy, setOf } from "./sets.ts"
 
-/** The sets to order now. They follow from the agreed state, and do not change until they are ordered. */
+/**
+ * The sets to order now. They follow from the agreed state, and do not change until they are ordered. For a
+ * removed service, newer sets from other sites are still stored, so that no outdated one is valid if the
+ * service returns (SPEC RS26.5).
+ */
 export function nextSets(node: ServiceState, now: Instant): readonly InSyncSet[] {
   return [...newerOfRemoved(node), ...nextSetsOfServices(node, now)]
 }
@@ -69,7 +81,9 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
     // A set was ordered and is not delivered yet. Nothing else is decided until it is.
     if (underWay !== undefined) return [underWay]
     const set = setOf(node, service)
-    // Another site has ordered a newer one. All members here store it as it is.
+    // Another site has ordered a newer set, and all members here store it as it is. A site that is new or has
+    // lost its state first waits until a ticket holder is certain which set is the newest, because it would
+    // otherwise vouch for a stale one as a voter (SPEC RS26.2).
     const newest = newestSet(node, service)
     if (newest !== undefined && newest !== set) return mayStore(node, service, newest) ? [newest] : []
     const assignment = currentAssignment(record, view)
@@ -92,12 +106,17 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
     if (next === undefined) return []
     const { nodes, joining, floor, detached = [] } = next
     const number = numberAfter(node, situation, set)
+    // `service remove` reduces the set in the same way as an accepted loss. The set is then *final*: it has
+    // lapsed, and records which node goes on outside the cluster (SPEC RS34).
     const isFinal = assignment === undefined ? record.lossAccepted?.isFinal : undefined
+    // The primary's epoch is recorded so that a successor can keep this primary as detached (see below).
     const waiting = {
       ...(detached.length > 0 && { detached }),
       ...(service.alone === "wait" && assignment && { epoch: assignment.epoch }),
     }
     const history = assignment === undefined ? newHistory(node, service) : (next.history ?? set?.history)
+    // The scope says which data the set is about. It has a digest of the data directories, by which any node
+    // can tell that the set has lapsed.
     const scope = { ...scopeOf(node, service), ...(history && { history }), ...(isFinal && { isFinal }) }
     const forks = forksAfter(
       set,
@@ -105,10 +124,13 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
       assignment && reportedBy(view, service, assignment.owner)?.primary?.fork,
     )
     const bare = { service: service.name, number, nodes, joining, floor, ...waiting, ...forks, ...scope }
-    // A primary runs. Nodes of other sites that it has waited for so far can only become `leaving`.
+    // A primary runs. Nodes of other sites that it has waited for so far can only become `leaving`. The
+    // *rules* name the ticket's voters, a majority of which must store that change. A set names none until
+    // all voters are able to store sets (SPEC RS29).
     if (assignment !== undefined)
       return [withLeaving(node, { ...bare, ...rulesAfter(node, service, set) }, awaitedIn(set))]
-    // After a loss, it is unknown which nodes the other sites consider in sync.
+    // A loss was accepted. It is unknown which nodes the other sites consider in sync, so all of theirs
+    // become `leaving`. The set names the voters if the last one did, and none of them runs an older release.
     const hasVoters = isAtVoters(node, set) && !hasOlderVoter(node, service)
     return [withLeaving(node, { ...bare, ...rulesOf(node, service, hasVoters) }, service.nodes)]
   })
@@ -138,6 +160,8 @@ function holdsTicketOf(
   const ticket = node.tickets.get(service.ticket)
   // No other site can run the service.
   if (ticket === undefined || !needsTicket(node, service.ticket)) return true
+  // A primary's epoch begins with the ticket epoch under which it was assigned. If that is not the current
+  // one, another site may have held the ticket in between.
   const isCurrent =
     assignment === undefined
       ? ticket.gainedAt !== undefined
@@ -186,8 +210,10 @@ export function setForAssignment(
   // The assignment is already under way, so its set must not change.
   if (view.assigning.has(name)) return view.settling.get(name)
   const set = setOf(node, service)
-  // Nodes of other sites report no position. They stay, so that a failed promotion does not evict the only
-  // other good copy, and leave later if they do not follow (SPEC RS24.4).
+  // In a failover, other sites report no positions, so it is unknown whether their in-sync nodes can follow.
+  // With `other_sites`, those that are up stay in the set, so that a failed promotion does not evict the only
+  // other good copy. That is safe, because the new primary waits for them. One that cannot follow leaves
+  // later, like any stalled replica (SPEC RS24.4).
   const isPresent = (id: NodeId) => isPresentElsewhere(node, id)
   // A lapsed set may describe other data (`set-scope.ts`), so none of its nodes or positions carry over.
   const valid = hasLapsed(node, service, set) ? undefined : set
@@ -217,8 +243,10 @@ export function setForAssignment(
 }
 
 /**
- * Keeps the last primary in the set as detached, if `alone = "wait"` blocks writes without it anyway. That is
- * safe if the new primary's data is of its epoch: it then has all that it sent there (SPEC RS40.2).
+ * Keeps the last primary in the set as detached, if writes would be blocked without it anyway. It can then
+ * still be promoted if the new primary fails too. That is safe if the new primary's data has the last
+ * primary's epoch. All of that data then came from the last primary, which therefore lacks nothing that
+ * clients can read (SPEC RS40.2).
  */
 function detachedPredecessor(
   node: ServiceState,
@@ -231,6 +259,7 @@ function detachedPredecessor(
   // There is no other predecessor, or its epoch is unknown. Sets have one only with `alone = "wait"`.
   if (last === undefined || last === primary || epoch === undefined) return undefined
   const isNeeded = missingReplicas(service, { nodes: following.filter((id) => id !== last) }) > 0
+  // A node of another site belongs in the set only if the service has `other_sites`.
   const isInvited = siteOf(node, last) === node.self.site || service.otherSites !== undefined
   const hasAll =
     positionOf(node, situation, primary)?.epoch === epoch && dataOn(node, situation, last) !== "lost"
@@ -259,6 +288,9 @@ function numberAfter(
 
 /** Orders the sets. If the membership depends on the witness, the caller has stored them in the memo. */
 export function orderSets(step: ServiceStep, sets: readonly InSyncSet[]): void {
+  // A member that is too old to store sets could not pass one on to a later membership (SPEC RS22). The last
+  // set then stays in force, and the primary keeps waiting for its nodes. That can block writes, but loses
+  // none. The change is proposed again once that member is upgraded or gone.
   if (sets.length === 0 || ringVersion(step.node) < keepsInSyncSets) return
   for (const set of sets) {
     // A set of this service is already on its way.
