@@ -9,10 +9,16 @@
  * is discarded, and the instance is asked again, whenever the membership, the in-sync set or the highest
  * *high-water mark* changes. That mark is a position that all in-sync nodes are known to have had.
  *
- * An answer can still lag behind the data: it may have been under way during such a change, or a primary at
- * another site may still be sending. That loses no write, because membership of the in-sync set is what
- * proves that a node has every acknowledged write. A position that is too low only makes the node look
- * worse: it is ranked lower, or refused until the next answer.
+ * An answer can still be wrong, in either direction:
+ *
+ * - It is too low if it was under way during such a change, or a primary at another site is still sending.
+ *   The node is then ranked lower, or refused until the next answer. That loses no write, because any node of
+ *   the set that is chosen instead has every acknowledged write too. Without a usable set, all nodes are
+ *   compared, including the last primary. It is asked only after it has ended, so its answer does not lag.
+ * - It is too high if the disk was exchanged after the answer. So the chosen instance is measured again just
+ *   before its promotion, and must reach the mark and the set's own lower bound, the *floor*
+ *   (`data-checks.ts`). Without a usable set there is neither, and that check notices only a data directory
+ *   that has become empty. A driver that makes no marks and declares no directory is not measured again.
  *
  * While another node is the primary, `inspection.ts` asks instead, to find out whether the data may be
  * replaced.
@@ -49,6 +55,8 @@ export function watchPosition(
   if (isSought && node.membership.kind === "operational") askPosition(step, service, view)
   let inspection = isSought ? undefined : before.inspection
   if (!isSought && primary !== undefined) inspection = inspect(step, service, primary.epoch, inspection)
+  // The finding is the status note that the inspection leads to: this replica is behind the mark, or has
+  // acknowledged writes that the primary lacks. The call also raises and ends the alert about such writes.
   const finding = noteAfter(step, service, inspection, before.finding)
   if (inspection !== before.inspection || finding !== before.finding)
     update(node, service.name, { inspection, finding, ...(inspection && { asked: undefined }) })
@@ -74,7 +82,8 @@ function isPositionSought(
   if (needsAllPositions(node, service, set) && !isServedElsewhere(node, service)) return true
   // That site has lost its data, so an operator may accept the loss here.
   if (sitesReporting(node, service, "lostFor").length > 0) return true
-  // That site wants to hand the ticket over, or is unreachable and has the only in-sync nodes.
+  // That site wants to hand the ticket over. Or this site has no in-sync node and hears of no running
+  // primary, so an operator may accept the loss here.
   return isSuccessorSought(node, service) || isDataLost(node, service)
 }
 
