@@ -72,6 +72,7 @@ export function driveHandover(step: ServiceStep, state: TicketState): SiteId | u
   const successor = isUnable ? successorOf(node, state, situations, isHolder ? "ready" : "able") : undefined
   const next = successor ?? (isStalled ? otherSitesOf(node, state.ticket)[0] : undefined)
   const stoodBackAt = isStalled ? now : claimPausedSince(node, state, situations, now)
+  // The site may also stand back because its state disk is failing (`failing-disk.ts`).
   const isLeft = next !== undefined || stoodBackAt !== undefined || yieldsForDisk(node, state, now)
   const handover = isLeft ? "left" : isHolder && isUnable ? "sought" : undefined
   if (handover !== state.handover || stoodBackAt !== state.stoodBackAt)
@@ -166,7 +167,11 @@ function successorOf(
   return withData.find(isAble) ?? withData.find((site) => !isHeard(node, site))
 }
 
-/** A holder waits until the site has checked its data, so that the ticket does not come straight back. */
+/**
+ * A site is `able` if it has an in-sync node that may run the service, and `ready` once such a node has also
+ * shown that its data is complete. A holder waits for `ready`, so that the ticket does not come straight
+ * back.
+ */
 type Needed = "able" | "ready"
 
 function isAbleAt(node: ServiceState, service: ServiceConfig, site: SiteId, needed: Needed): boolean {

@@ -81,7 +81,8 @@ export function withPosition(
   const isAsked = before.answeredAt === undefined
   const mark = isAsked ? before.mark : markUpTo(node, service, before.epoch)
   const isBehind = mark !== undefined && !reaches(position, mark)
-  // A rewind in progress must not change the order that it carries out.
+  // While a replaceable replica catches up, the verdict keeps resting on its earlier position. Otherwise a
+  // rewind in progress would change the order that it is carrying out.
   const isSettled = isAsked && isBehind && inspectionResult(node, service, before).kind === "replaceable"
   return { ...before, mark, position: isSettled ? before.position : position, isBehind, answeredAt: now }
 }
@@ -97,7 +98,10 @@ export type InspectionResult =
   | { readonly kind: "held"; readonly mark: HighWaterMark }
   | { readonly kind: "replaceable"; readonly keep: Keep }
 
-/** What may become of the replica's data if it cannot follow the primary. */
+/**
+ * What may become of the replica's data if it cannot follow the primary. `keep` says what the driver saves
+ * first: `all` of the old copy, or only the `diverged-writes` that the primary does not have.
+ */
 export function inspectionResult(
   node: ServiceState,
   service: ServiceConfig,

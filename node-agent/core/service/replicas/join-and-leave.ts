@@ -83,6 +83,8 @@ export function whileRunning(
     !hasNote(node, service, member, belowMark) &&
     isInvited(member) &&
     !isDeparting(node, service, member)
+  // `synchronous` limits how many replicas of each site are waited for. No node is dropped for that limit
+  // while the ticket is about to move.
   const most = moveTarget === undefined ? (service.synchronous ?? set.nodes.length) : set.nodes.length
   const waitedFor = firstOfEachSite(
     node,
@@ -94,7 +96,8 @@ export function whileRunning(
   const needsFloor =
     set.floor.epoch !== epoch &&
     service.nodes.some((id) => promotabilityOf(node, service, id, epoch) === "unusable")
-  // A node that has not confirmed the first write may lack something that clients will read (SPEC RS9).
+  // Failed nodes stay as detached, but only as many as writes would wait for anyway. None becomes detached
+  // before the primary is open, because it may lack something that clients will read (SPEC RS9).
   const detached = set.nodes
     .filter((member) => member !== owner && !waitedFor.includes(member) && (isOpen || wasDetached(member)))
     .filter((member) => !needsFloor && isInvited(member) && mayBeDetached(node, service, member, epoch))
@@ -106,13 +109,16 @@ export function whileRunning(
   // A joining node has failed. The primary stops waiting for it only when this new set is delivered.
   if (set.joining.some((member) => !isWaitedFor(member) || !canSiteStoreSet(node, service, member)))
     return { ...set, joining: [] }
+  // The primary reports the number of the last set in effect, and a position that all its nodes have reached.
   const isInEffect = reported.set === set.number
   // From its first write on, the new primary's epoch is in the data of all in-sync nodes (SPEC RS9).
   const raisesFloor = isOpen && detached.length === 0
   const floor = raisesFloor ? reported.position : set.floor
   // Another membership ordered the set, and it may never have been delivered to the primary.
   if (!isInEffect && !isOfThisRing(set, view)) return set
-  // Writes wait for a leaving node, and each new set would prolong that. If they do not, others may join.
+  // `leaving` nodes are at other sites, and are waited for until a majority of the ticket's voters (its sites
+  // and the witness) has stored this very set. While such a node holds up writes, the set is not in effect,
+  // and a new one would only start that wait again.
   if (set.leaving !== undefined && !isInEffect) return undefined
   // Second step of joining. It needs the first one in effect at the primary, and stored at the node's own
   // site, which must know that this data is no longer to be replaced (SPEC RS24.5).
@@ -147,7 +153,10 @@ export function whileRunning(
 
 type PrimaryView = NonNullable<ReplicaReport["primary"]>
 
-/** The replica has caught up, and its own node says that it could be promoted (SPEC RS39). */
+/**
+ * The replica has caught up, and its own node says that it could be promoted (SPEC RS39). A node that cannot
+ * say, because of an older agent or maintenance, passes too. It has to follow for some time before it joins.
+ */
 function isReady(node: ServiceState, service: ServiceConfig, primary: PrimaryView, id: NodeId): boolean {
   if (!primary.confirming.includes(id) || primary.unconnected?.includes(id)) return false
   return ["promotable", "not-asked"].includes(promotabilityOf(node, service, id, primary.epoch))
