@@ -8,13 +8,17 @@
  * derived from the ring key, which the witness never has.
  *
  * The cluster's name is authenticated too, and for a memo its lease and version, so an envelope does not open
- * in another place. What does not open is passed on as empty or refused. The witness can still withhold an
- * envelope or return an older one. One exception remains: while a peer may run an older agent, memos are
- * clear, and the witness could forge them (`sealing.ts`).
+ * in another place. What does not open is never used: a configuration is refused, and a list or memo is
+ * passed on as empty. Such a memo is marked `unopened`, so that a site which may need its content does not
+ * use the witness's vote (`memo.ts`).
  *
- * The host and the simulator pass each post (`Summary`) and each reply through here, outside `step`, so the
- * core and its flight records never see ciphertext. A claim of kind `voice` asks for the witness's vote for
- * the site's quorum.
+ * Sealing does not keep the witness from withholding an envelope or returning an older one. Nodes trust it to
+ * keep the latest memo, as they trust it to lend each vote once. And while a peer may run an older agent,
+ * memos are clear, and the witness could forge them (`sealing.ts`).
+ *
+ * The host and the simulator pass each post (`Summary`) and each reply through here, outside the
+ * deterministic core, so that neither the core nor the recordings of its inputs contain ciphertext. A claim
+ * of kind `voice` asks for the witness's vote for the site's quorum.
  */
 import {
   type Envelope,
@@ -72,7 +76,10 @@ export function sealSummary(node: QuorumState, [key]: EnvelopeKeys, clear: Summa
   }
 }
 
-/** Seals a list, in several parts if one envelope is too small. A list that does not fit is left out. */
+/**
+ * Seals a list, in several parts if one envelope is too small. A list that still does not fit is left out,
+ * which is like a lost post: the witness keeps the previous list, and nodes still tell each other directly.
+ */
 function sealList(node: QuorumState, key: EnvelopeKey, summary: Summary, name: SealedList): Summary {
   const list = summary[name]
   if (list === undefined || !("text" in list)) return summary
@@ -99,6 +106,7 @@ function divided<Element>(elements: readonly Element[], count: number): readonly
 function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): LeaseClaim {
   if (claim.kind === "release" || claim.memo === undefined) return claim
   const { base, text } = claim.memo
+  // The label names the writer, so that a node which cannot open the memo can judge how old it is.
   const ring = claim.kind === "voice" ? claim.ring.sequence : 0
   const label = [node.config.version, ring, node.self.id, node.incarnation].join("-")
   const envelope = (content: string, signed: string): string => {
@@ -106,7 +114,8 @@ function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): Leas
     return formatEnvelope({ label, sealed: key.seal(binding, content) })
   }
   if (!usesClearMemos(node)) {
-    // The witness must refuse a memo that is too large for the ring, however well it compresses.
+    // A memo that is too large to send to the members must not be stored, however well it compresses. It is
+    // padded to its clear length, so that the witness refuses it as too large.
     const length = text.length > sealedMemoCharactersMax ? text.length : 0
     return { ...claim, memo: { base, text: envelope(text, "").padEnd(length) } }
   }
@@ -115,6 +124,7 @@ function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): Leas
   // The site's memo gets an empty envelope that authenticates it. Older agents ignore the field, and a node
   // that has switched to sealed memos already needs it (SPEC N5.3).
   const signed = `${text.slice(0, -1)},"seal":"${envelope("", text)}"}`
+  // Without room for that field, the memo goes as an older agent would send it.
   return signed.length > memoBytesMax ? claim : { ...claim, memo: { base, text: signed } }
 }
 
@@ -161,7 +171,8 @@ function openMemo(node: QuorumState, keys: EnvelopeKeys, name: LeaseName, { vers
   if (text === "") return { version, text }
   const { clear, envelope } = partsOf(text)
   const acceptsClear = usesClearMemos(node)
-  // An older agent may have written it, so it is taken without proof.
+  // An older agent may have written it, so it is taken without proof, as that agent would take it. Nothing in
+  // a reply can put a node into this mode (`sealing.ts`).
   if (acceptsClear && clear !== undefined) return { version, text: clear }
   // Clear text without proof is no longer accepted.
   if (envelope === undefined) return { version, text: "", unopened: "clear" }
@@ -211,7 +222,10 @@ function documentBinding({ config }: QuorumState, label: string): Binding {
   return { purpose: "document", context: JSON.stringify([config.name, label]) }
 }
 
-/** No version is authenticated, because a replayed mark or order is only older. */
+/**
+ * No version is authenticated. Nodes keep the newest mark or order that they know, so a replayed list
+ * displaces nothing.
+ */
 function listBinding({ config }: QuorumState, name: SealedList): Binding {
   return { purpose: "memo", context: JSON.stringify([config.name, name]) }
 }

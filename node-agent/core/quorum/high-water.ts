@@ -29,8 +29,9 @@ import type { QuorumState, QuorumStep, View } from "./state.ts"
 const marksMax = 32
 
 /**
- * Stores the mark if it is the highest of its service, or the highest that names this node (`own`). Returns
- * whether it is the new highest.
+ * Stores the mark if it is the highest of its service, or the highest that names this node (`own`), which
+ * shows what this node's replica once had. Returns whether it is the new highest. `source` is where it came
+ * from.
  */
 export function learnMark(
   { node, effects }: Step,
@@ -47,7 +48,10 @@ export function learnMark(
   return highest !== known?.highest
 }
 
-/** Like `learnMark`, for a mark that has reached no other member. */
+/**
+ * Like `learnMark`, and passes a new highest mark on to the site. That is done on the ring, or by datagram
+ * while a ring is forming or has a member whose version is from before marks (`sharesMarks`).
+ */
 export function shareMark(
   step: QuorumStep,
   mark: HighWaterMark | undefined,

@@ -3,16 +3,18 @@
  * names it is called `voice`.
  *
  * A membership (a `view`) with too few votes for a majority needs the witness, as it would need qdevice. Its
- * coordinator claims the vote for this one ring, and renews it by posting the claim again. The witness gives
- * it to another ring only in three cases:
+ * coordinator (like Pacemaker's DC) claims the vote for this one ring, and renews it by sending the claim
+ * again in each *post*, a request to the witness. The witness gives the vote to another ring only in three
+ * cases:
  *
  * 1. It is vacant or was released.
- * 2. The claimant was a member of the holding ring and is now in a later one. It has left the old ring, so
- *    that ring's own lease runs out, and the new view waits for that before it acts.
+ * 2. The claimant was a member of the holding ring and is now in a later one. Quorum also needs a *ring
+ *    lease*, which only a rotation of the token through all members extends. Without the claimant, the old
+ *    ring's lease runs out, and the new view waits for that before it acts (`rights.ts`).
  * 3. The claimant has seen the lease go unrenewed for its whole TTL (`watch.ts`).
  *
- * The holder counts the TTL from when it sent the claim, and a rival from when it saw the result. So the
- * holder's deadline passes first, and the witness needs no clock.
+ * In the third case, the holder counts the TTL from when it sent the claim, and a rival from when it saw the
+ * result. So the holder's deadline passes first, and the witness needs no clock.
  *
  * Two holders may share no node, so the lease also carries the *memo*, a checkpoint of the site's decisions
  * (`memo.ts`). A grant gives quorum only once the coordinator has sent first the memo, and then the
@@ -57,12 +59,15 @@ export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseCl
   if (view.standing.kind !== "needs-witness") return undefined
   // An operator has forced quorum on another node of this site.
   if (yieldsQuorumLease(node)) return undefined
-  // The members have just started, and such a forced node may not have reached the witness yet.
+  // The members have just started, so they first give such a forced node time to reach the witness.
   if (isColdHalf(node) && mayBeForcedElsewhere(node, now)) return undefined
   // This node could not decrypt the memo, so it leaves the lease to nodes that can.
   if (view.memo.missing !== undefined && view.memo.missing.retryAt > now) return undefined
   const name = quorumLease(node.self.site)
   const seen = node.witness.watches.get(name)
+  // The witness stores the memo only if it still has version `base`, so no unread memo is overwritten. Of the
+  // other fields, `seen` shows that replies reach this node, without which a renewal does not count, and
+  // `waited` is the proof for case 3. `votes` and `ownsService` only rank rivals that claim at once.
   const base = view.memo.stored?.version ?? node.memoVersion
   return {
     kind: "voice",
@@ -98,7 +103,10 @@ export function quorumRelease(node: QuorumState, view: View, step: QuorumStep): 
   return { kind: "release", name, epoch: watch.epoch, by, stopped: false }
 }
 
-/** The witness has granted or renewed the lease in answer to `sent`. It is valid until `until`. */
+/**
+ * The witness has granted or renewed the lease in answer to the post `sent`, or has repeated that answer.
+ * `until` is the time at which that post was first sent, plus the TTL.
+ */
 export function onQuorumLease(
   step: QuorumStep,
   answer: LeaseAnswer & { kind: "granted" | "renewed" | "repeated" },
@@ -113,9 +121,9 @@ export function onQuorumLease(
   if (yieldsQuorumLease(node)) return
   // The memo cannot be decrypted, so this view would act without knowing earlier decisions.
   if (!admitMemo(step, answer.memo)) return
-  // An operator has accepted a replaced witness, which counts epochs from the start. If it repeats an epoch
-  // of this view, the new grant would pass for announced already. So a new ring is formed, which claims
-  // again.
+  // `renumbered`: an operator has accepted a replaced witness, which counts epochs from the start. If it
+  // repeats the epoch that this view has announced (`quorateAt`) or holds, the new grant would pass for
+  // announced already. So the grant is not used, and a new ring is formed, which claims again.
   if (view.renumbered === true && [view.quorateAt, view.voice.epoch].includes(answer.epoch)) {
     if (view.coordinator === node.self.id && node.membership.kind === "operational")
       enterGather(step, "witness-accepted", undefined)
@@ -125,6 +133,7 @@ export function onQuorumLease(
   // The lease was lost and granted again. Other views may have been quorate in between; their rights expired
   // by this grant at the latest.
   const isBack = !first && answer.epoch !== view.voice.epoch
+  // Replies may overtake each other. Both deadlines were granted to this ring, so the later one is valid.
   const deadline =
     view.voice.deadline !== undefined && view.voice.deadline > until ? view.voice.deadline : until
   updateView(node, () => ({
@@ -160,15 +169,19 @@ export function onQuorumLease(
   log(step, "info", "voice-granted", { epoch: answer.epoch, until: Math.round(elapsed(now, until)) })
 }
 
-/** The token has brought the deadline of the grant that another member obtained for this view. */
+/**
+ * The token has brought the deadline of the grant that another member obtained for this view. `deadline` is
+ * on this node's clock, and is no later than that member's own (SPEC L8).
+ */
 export function learnQuorumLease({ node, now }: QuorumStep, epoch: Epoch, deadline: Instant): void {
   const { view, ring } = node
   // The token is of another ring than the view, or this node has the grant from the witness itself.
   if (view === undefined || ring === undefined || !sameRing(view.ring, ring.id) || view.voice.own) return
-  // The wait for others is measured from receipt, and restarts if the lease was lost and granted again.
+  // Fencing delays count from `grantedAt`. This node takes the time at which it learned of the grant, which
+  // is later than the grant and so only lengthens them.
   const isKnown = view.voice.epoch === epoch
   const grantedAt = isKnown ? (view.voice.grantedAt ?? now) : now
-  // This node does not know how a new grant was obtained, even if it knew for the previous one.
+  // This node does not know how a new grant was obtained, so it assumes the case with the longer delay.
   const waitedOut = !isKnown || view.voice.waitedOut
   updateView(node, () => ({ voice: { deadline, own: false, epoch, grantedAt, waitedOut } }))
 }

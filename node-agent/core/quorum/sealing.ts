@@ -13,8 +13,9 @@
  * - A memo may not open, for example after a key rotation. Ignoring it could lose decisions, and always
  *   refusing it would block the site. So after each change of keys or versions, a node stores its *floor*:
  *   the first quorate view with a majority of its own in which no member has lost its stored state. That view
- *   shares a node with every earlier quorate one, so it knows all that an earlier memo could tell. A memo
- *   from before the floor is ignored. With a later one, the witness's vote is not used.
+ *   shares a node with every earlier quorate one, so it knows all that an earlier memo could tell. So an
+ *   unreadable memo from before the floor is ignored. If a later memo does not open, the witness's vote is
+ *   not used.
  */
 import type { NodeId } from "../../../protocol/units.ts"
 import { sealsAtWitness } from "../../../protocol/version.ts"
@@ -35,7 +36,10 @@ export function usesClearMemos(node: QuorumState): boolean {
   return olderAgents(node).length > 0
 }
 
-/** An authentic datagram has come from `peer`. Nothing else makes a running node return to clear memos. */
+/**
+ * An authentic datagram has come from `peer`, which is listed if its protocol version is from before sealing
+ * (`sealsAtWitness`). Nothing else makes a running node return to clear memos.
+ */
 export function noteAgentVersion(step: QuorumStep, peer: NodeId): void {
   const { node } = step
   if ((versionWith(node.sessions, peer) ?? sealsAtWitness) >= sealsAtWitness) return
@@ -77,23 +81,26 @@ function mayBeOlder({ config, self, sessions }: QuorumState, view: View, id: Nod
 
 /**
  * Whether the site's memo did not open, and may hold decisions that this node lacks. `origin` is the clear
- * label that names its writer. It is not authentic, but a false one does no more than an empty memo or a
- * withheld vote, which the witness can cause anyway.
+ * label that names its writer. The witness could falsify that label, but gains nothing by it. A memo that
+ * seems obsolete is like an empty one, and a memo that seems recent is like a withheld vote. The witness can
+ * cause both anyway, and is trusted not to.
  */
 export function isMemoMissing(node: QuorumState, { version, unopened: origin }: Memo): boolean {
   // It did open, or this node has read or written this version.
   if (origin === undefined || version === node.memoVersion) return false
   const { floor } = node.durable.state.sealing ?? {}
-  // A clear memo is from before the switch to sealing, and so from before any floor.
+  // A clear memo is from before the switch to sealing, and each switch stores a floor. This assumes that
+  // agents are downgraded, and join a mixed cluster, only while all nodes are online (SPEC N5.4).
   if (origin === "clear") return floor === undefined
-  // This run of the agent wrote it.
+  // This run of the agent wrote it, and so knows its content.
   if (origin.node === node.self.id && origin.incarnation === node.incarnation) return false
   // Nothing shows that it is obsolete.
   if (floor === undefined) return true
   // It was written no later than the floor.
   if (origin.ring <= floor.ring) return false
-  // A higher ring sequence may still be older, because sequences start again at a site that was rebuilt. The
-  // writer's configuration version or its number of starts (`incarnation`) shows that.
+  // A memo with a higher ring sequence may still be older, because sequences start again at a site that was
+  // rebuilt. It is older if its writer had started fewer times (`incarnation`) than in the floor, or is not
+  // in the floor and had an older configuration.
   const writer = floor.members.find((member) => member.node === origin.node)
   if (writer === undefined) return origin.configuration >= floor.configuration
   return origin.incarnation >= writer.incarnation
