@@ -9,10 +9,10 @@
  * - If it ran all along, it *refutes* the force. The witness passes that on, and the forced side stops.
  * - Otherwise it stops using the witness's vote, for its site's quorum or for tickets.
  *
- * A reported force only takes rights away, so a false report cannot start a service. It also cannot stop an
- * unforced side that has its majorities without the witness. The price is that such a side continues beside
- * the forced one until they hear each other. `view.voice` is the stored name of the witness's vote for the
- * site's quorum.
+ * No report gives a right without ordinary votes, so a false one cannot start a service. Nor can a report
+ * stop an unforced side that has its majorities without the witness, because a faulty witness must not be
+ * able to stop a healthy cluster. The price is that such a side continues beside the forced one until they
+ * hear each other. `view.voice` is the stored name of the witness's vote for the site's quorum.
  */
 
 import { elapsed, type Instant, instant, millis } from "../../../protocol/units.ts"
@@ -52,6 +52,8 @@ export function noteWitnessVersion(step: ServiceStep, reply: Reply): void {
 /** Applies what a reply of the trusted witness says about a force. */
 export function onReportedForce(step: ServiceStep, { forced: reported }: Reply): void {
   const { node, now } = step
+  // While `forcedBy` names the anchor, this node asks for no vote that the forced side may need. Each reply
+  // decides that anew, so it ends when the witness no longer reports the force.
   noteForcedBy(node, undefined)
   if (reported === undefined) return
   const { id, anchor } = reported
@@ -60,7 +62,7 @@ export function onReportedForce(step: ServiceStep, { forced: reported }: Reply):
   const site = node.peers.get(anchor)?.node.site
   // The anchor is no peer, this node obeys a force already, or it knows how this one ended.
   if (site === undefined || node.forced !== undefined || node.durable.state.pastForce?.id === id) return
-  // The anchor is heard, and its own notices are more reliable than the witness.
+  // The anchor is a member here or at a site that is heard, so its own notices arrive and decide.
   if (node.view?.members.includes(anchor) || isPresentElsewhere(node, anchor)) return
   // The reply does not list the named nodes. A node that does not hear the anchor takes itself to be one.
   const force = { id, anchor, site, off: [node.self.id] }
@@ -83,6 +85,7 @@ export function onReportedForce(step: ServiceStep, { forced: reported }: Reply):
     // Its release is under way already.
     if (!beginAct(node, `release:${state.ticket}:${state.epoch}`)) continue
     reportOverlap(step, force, since)
+    // The release does not say that the services have stopped, so it spares the next holder no fencing.
     releaseTicket(step, state, { next: site, stopped: false })
   }
 }

@@ -4,7 +4,8 @@
  * When too many voters are lost, the survivors have no quorum and cannot tell dead nodes from a partition. An
  * operator can: the command asserts that all absent nodes are powered off, and the survivors then act without
  * their votes. It serves the purpose of lowering `expected_votes` in Corosync. The node that takes the
- * command is the *anchor*. Only a membership that contains it is forced, and the force ends when it restarts.
+ * command is the *anchor*. Only a membership that contains it is forced, and the force ends when enough
+ * voters are back (`end.ts`) or the anchor restarts (`undo.ts`).
  *
  * A force is only as safe as the assertion. If a named node still runs a service, that service may be active
  * twice until the two sides hear of each other (`notices.ts`, `at-witness.ts`). So this file refuses whatever
@@ -49,7 +50,7 @@ function resultOf(step: ServiceStep, { off, isTrial }: ForceCommand): CommandRes
   if (isTrial === true) return { kind: "done", message: "quorum can be forced" }
   const id = `${self.id}.${node.incarnation}.${node.nextEvent}`
   // The absent nodes may have reached epochs that this node has never seen. The forced state must outrank
-  // them.
+  // them, and also an earlier force that this node obeys. `epochLeap` is a generous margin for that.
   const forcedEpoch = epoch(Math.max(node.ordered.voiceEpoch, node.forced?.force.epoch ?? 0) + epochLeap)
   obey(step, { id, anchor: self.id, site: self.site, off, epoch: forcedEpoch, at: node.wall }, now)
   const message = `quorum is forced on ${self.name}, without ${namesOf(node, off)}`
@@ -74,7 +75,8 @@ function absentNodes(node: ServiceState): readonly NodeId[] {
 
 /**
  * How many ms the node must still be silent. The wait covers the duration of a site's vote for a ticket, so
- * that the sites' votes which the node asked for when it was last heard have expired.
+ * that the sites' votes which the node asked for when it was last heard have expired. A node that was never
+ * heard has been silent since `runningSince`, the start of this agent or of an older fellow member.
  */
 function silenceLeft(node: ServiceState, id: NodeId, now: Instant): number {
   return Math.max(silenceMin, voteDuration(node)) - elapsed(heardAt(node, id) ?? node.runningSince, now)
@@ -128,15 +130,22 @@ function mayBeOlder(node: ServiceState, id: NodeId): boolean {
   return version === undefined ? olderAgents(node).includes(id) : version < forcesQuorum
 }
 
-/** Why ordinary votes are enough, or another site is in charge; undefined if only a force can help. */
+/**
+ * Why ordinary votes are enough, or another site is in charge; undefined if only a force can help. This only
+ * spares the operator a needless risk. The safety of a force rests on the absent nodes being off.
+ */
 function whyNeedless(node: ServiceState): string | undefined {
   const { view, witness, forced } = node
   for (const state of sharedTickets(node)) {
     const holder = holderHeard(node, state)
     if (holder !== undefined) return `site ${holder} is online and holds ticket ${state.ticket}`
   }
-  // This node obeys a force whose anchor is gone, so it has no quorum, whatever the votes say.
+  // This node obeys a force whose anchor is not in its membership. It has yielded its quorum or its tickets,
+  // whatever the votes say, so only a new force can help if that anchor is lost.
   if (forced !== undefined) return undefined
+  // The witness's vote is usable if the coordinator reaches it, this node can decrypt the operators' orders
+  // and the checkpoint (`memo`) stored there, and the witness is not refusing, distrusted or reporting a
+  // force.
   const hasWitness =
     node.config.witness !== undefined &&
     coordinatorUplink(node) === "ok" &&

@@ -2,17 +2,19 @@
  * Decides when a forced quorum is no longer needed, and ends it without stopping a service (SPEC FQ9).
  *
  * Under a force, an operator has vouched that the absent nodes are off. The membership acts without their
- * votes, and need not store its decisions at other voters. Ending that is safe once an ordinary membership
- * could be in the same position:
+ * votes, and need not store its decisions at other voters. Ending the force is safe once an ordinary
+ * membership could be in the same position:
  *
  * 1. Ordinary votes give the site quorum and each ticket that it holds, so no right depends on the force.
  * 2. What was decided meanwhile is stored where a successor would look for it. That is the *memo*, the site's
  *    checkpoint at the witness, if quorum needs the witness. For an in-sync set (the replicas that have every
- *    acknowledged write), it is a majority of the ticket's voters.
+ *    acknowledged write) that the site has made at its current ticket epoch, it is a majority of the ticket's
+ *    voters.
  *
- * The coordinator then sends `unforce` in the ring's total order, and each member stores the outcome before
- * the message is delivered. Until then a restart undoes the force (`undo.ts`). The *anchor* is the node that
- * took the operator's command.
+ * The coordinator then sends `unforce` in the ring's total order. From that moment it stores new decisions at
+ * the voters first, so that none escapes the second condition. Each member stores the outcome before the
+ * message is delivered. Until then a restart undoes the force (`undo.ts`). The *anchor* is the node that took
+ * the operator's command.
  */
 
 import { viewStanding, winsTicket } from "../../../protocol/configuration/votes.ts"
@@ -67,7 +69,8 @@ export function completeIfDue(step: ServiceStep): void {
   if (view.settling.size + view.assigning.size > 0) return
   // A ticket still depends on the force.
   if (!hasVotedTickets(step)) return
-  // The witness does not have the current state yet.
+  // The witness does not have the current state yet. A majority needs no memo, because it shares a node with
+  // any later quorate membership.
   if (view.standing.kind === "needs-witness" && view.memo.stored?.text !== memoText(node, [])) return
   if (beginAct(node, "unforce")) order(step, { kind: "unforce" })
 }
@@ -80,6 +83,7 @@ export function hasVotedTickets(step: ServiceStep): boolean {
   const doesWitnessAnswer = failures === 0 && reason === undefined && lastReply > (node.forced?.since ?? now)
   return sharedTickets(node).every((state) => {
     // Not held here: the site must not be about to claim it by force, and an ordinary claim must be possible.
+    // Otherwise the ticket's services could not start once the force has ended.
     if (!holdsTicket(node, state, now))
       return (
         !wantsToClaim(step, state) && hasVoters(node, state, doesWitnessAnswer && witnessInReach(step, state))
@@ -104,7 +108,10 @@ export function storeOutcome(step: ServiceStep, outcome: ForceOutcome): number |
   return id === undefined ? undefined : persist(step, { beforeForce: undefined, pastForce: { id, outcome } })
 }
 
-/** Ends the force on a node outside the forced membership, which gets no ordered message. */
+/**
+ * Ends the force on a node outside the forced membership, which gets no ordered message. The caller has
+ * learned the outcome from a peer or the witness (`notices.ts`).
+ */
 export function dropForce(step: ServiceStep, outcome: ForceOutcome): void {
   storeOutcome(step, outcome)
   forgetHeld(step.node)

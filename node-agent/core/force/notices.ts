@@ -7,17 +7,21 @@
  * wrong. So each node that *obeys* the force keeps sending all peers a *notice* with the force's age. The
  * receiver compares that age with its own history:
  *
- * - If it was off or not acting, it *yields*: it obeys too, and sends the same notice back. At the anchor's
- *   site it then has no quorum without the anchor. At another site it leaves the tickets to the anchor's
- *   site.
- * - If it ran all along, it *refutes* the force. The forced side stops its services, restarts, and discards
- *   what it decided (`undo.ts`).
+ * - If it was off or not acting, or was not said to be off, it *yields*: it obeys too, and sends the same
+ *   notice back. At the anchor's site it then has no quorum without the anchor. At another site it leaves the
+ *   tickets to the anchor's site.
+ * - If it was said to be off, but ran and acted all along, it *refutes* the force. The forced side stops its
+ *   services, restarts, and discards what it decided (`undo.ts`).
  *
- * A force has far higher epochs, which would displace the state of a side that ran all along. So until a
- * named node has yielded (it is `unmet`), nothing but messages about the force passes between it and this
- * node. Ages are durations, so no clocks are compared.
+ * There are two exceptions. Of two forces, one has to prevail (`outcomeOf`, `mayYield`). And a node that
+ * hears a third site hold a ticket does not yield, and leaves the answer to that site.
+ *
+ * A force has far higher epochs, which would displace the state of a side that ran all along. So a node that
+ * was said to be off (it is listed in `off`) is `unmet` until it has yielded, and exchanges only messages
+ * about the force with this node. Ages are durations, so no clocks are compared.
  *
  * This ends a split brain after a false assertion, but cannot prevent it. `overlap.ts` raises the alert.
+ * `node.forced` is the force that this node obeys, and `isForced` says that its membership has the anchor.
  */
 
 import { after, elapsed, epoch, type Instant, instant, millis, type NodeId } from "../../../protocol/units.ts"
@@ -65,13 +69,16 @@ export function tickForce(step: ServiceStep): void {
     return
   }
   if (forced.undoneBy !== undefined) {
-    // The force has failed. The agent restarts once that outcome is on the disk.
+    // The force was refuted or its anchor has restarted. `undoneBy` numbers the write that stores this
+    // outcome, and the agent restarts once that write is on the disk.
     if (forced.undoneBy <= node.durable.written) restart(step)
     return
   }
   completeIfDue(step)
   if (forced.nextNotice > now) return
-  // An older agent cannot answer. The higher epochs prevail when it joins.
+  // An older agent can neither yield nor refute, so it would stay cut off for ever. It is let in, and the
+  // forced epochs prevail, even if it ran all along. The command is refused while such an agent is known, so
+  // this needs a downgrade of an absent node (SPEC FQ11.3).
   const unmet = forced.unmet.filter((id) => (versionWith(node.sessions, id) ?? forcesQuorum) >= forcesQuorum)
   updateHeld(node, { unmet, nextNotice: after(now, noticeInterval) })
   for (const id of node.peers.keys()) sendNotice(step, id)
@@ -81,7 +88,10 @@ export function nextForceWork({ forced }: ServiceState): Instant | undefined {
   return forced?.undoneBy === undefined ? forced?.nextNotice : undefined
 }
 
-/** Whether this node's site may run services, or votes for a site that does. */
+/**
+ * Whether this node has quorum, and its site holds a ticket or has a binding vote for a site that may. A
+ * ticket that only this site may hold counts as held.
+ */
 function isActing(node: ServiceState, now: Instant): boolean {
   if (!hasQuorum(node, now)) return false
   for (const state of node.tickets.values()) {
@@ -137,8 +147,10 @@ export function outcomeOf(
   if (pastForce?.id === id) return pastForce
   // This node is the anchor and does not know the force, so it has restarted since.
   if (anchor === self.id) return { id, outcome: "lapsed" }
-  // Of two forced sides, the earlier one continues. Any other node refutes only if it was said to be off, but
-  // was running before the force began and has acted since about then.
+  // Of two forced sides, the earlier one continues. If they began within the delay of a notice, each may
+  // refute the other, and both stop. Any other node refutes only if it was said to be off, but it or a fellow
+  // member was running before the force began (`runningSince`), and it has acted since about then
+  // (`actedAt`).
   const ranAllAlong = isForced(node)
     ? forced !== undefined && forced.since < since
     : off.includes(self.id) && runningSince < since && actedAt !== undefined && actedAt > since - delayMax
@@ -155,8 +167,8 @@ function mayYield(node: ServiceState, { site }: Force, since: Instant): boolean 
   // A later force replaces an earlier one: the operator has repeated the command, because the first anchor is
   // lost. A member of a forced membership keeps its own force.
   if (node.forced !== undefined) return !isForced(node) && node.forced.since < since
-  // If a third site is heard to hold a ticket, that site decides. By yielding, this one would pass the forced
-  // epochs on to it.
+  // If a site other than the forced one is heard to hold a ticket, that site refutes or yields first. By
+  // yielding now, this node would pass the forced epochs on to it, and stop a holder that ran all along.
   return sharedTickets(node).every((state) => (holderHeard(node, state) ?? site) === site)
 }
 
@@ -174,7 +186,8 @@ export function reportOverlap(step: ServiceStep, { id, site, anchor, off }: Asse
  */
 export function obey(step: ServiceStep, force: Force, since: Instant): void {
   hold(step, force, since)
-  // The force may end before the votes for this site do, and they must not count again then.
+  // The votes that this site has collected may outlast the force, and must not count again after it.
+  // `givenUp` makes all votes up to that epoch void.
   for (const { ticket, epoch: ticketEpoch, givenUp } of sharedTickets(step.node))
     if (yieldsTicket(step.node, ticket) && ticketEpoch > givenUp)
       updateTicket(step.node, ticket, () => ({ epoch: epoch(0), givenUp: ticketEpoch }))
@@ -188,7 +201,8 @@ export function onForceOver(step: ServiceStep, { id, outcome }: PastForce): void
   // It is not the force that this node obeys, or that force is being undone already.
   if (forced?.force.id !== id || forced.undoneBy !== undefined) return
   const isHere = forced.force.site === self.site
-  // Nothing has to be undone: the forced decisions stand, or were made at another site.
+  // Nothing has to be undone: the forced decisions stand because enough voters are back (`completed`), or
+  // they were made at another site. From now on this node gets its rights by ordinary votes.
   if (outcome === "completed" || !isHere) {
     // A forced membership ends its force by an ordered message, so that all members do so at the same point.
     if (isForced(node)) return
@@ -206,9 +220,12 @@ export function onForceOver(step: ServiceStep, { id, outcome }: PastForce): void
   enterGather(step, "force-ended", undefined)
 }
 
-/** A start undoes the force in the record, and leaves nothing of it in memory (SPEC FQ8). */
+/**
+ * Restarts the agent. A start removes the force from the stored state, and leaves nothing of it in memory
+ * (SPEC FQ8).
+ */
 function restart({ node: { config, configuration, activations, control }, effects }: ServiceStep): void {
-  // The stops that are under way finish first.
+  // The stops that are under way finish first, unless the control process, which runs them, is gone.
   if (control === "present" && [...activations.values()].some(({ phase }) => phase === "stopping")) return
   const document = configuration.document ?? configuration.fileDocument ?? ""
   effects.push({ kind: "exit", reason: "the forced quorum is undone", next: { config, document } })

@@ -9,11 +9,13 @@
  * - the site's votes for itself (`pledges`) and the epochs of those tickets. Votes for other sites stay,
  *   because those sites may rely on them.
  * - each in-sync set (the replicas that have every acknowledged write) that came from accepting a loss of
- *   data under the force. Such a set began a new *history* of the database.
+ *   data under the force. Such a set began a new *history* of the database. Other sets stay, because a side
+ *   that depends on the force promotes no replica without accepting a loss (SPEC FQ10).
  *
- * The forced epochs are remembered as `heard`, so no fencing token is used twice. Writes of an undone history
- * are not dropped silently: no replica is promoted until an operator accepts the loss. The *anchor* is the
- * node that took the operator's command.
+ * The forced ticket epochs are remembered as `heard`, which only makes the next claim name a higher one. The
+ * quorum epoch stays raised too. So no fencing token is used twice. Writes of an undone history are not
+ * dropped silently: no replica is promoted until an operator accepts the loss. The *anchor* is the node that
+ * took the operator's command.
  */
 
 import { epoch } from "../../../protocol/units.ts"
@@ -33,11 +35,15 @@ const undoneMax = 64
 export function withoutForce(state: DurableState): DurableState {
   const { beforeForce: before, ...rest } = state
   if (before === undefined) return state
-  // An older agent has run since, and has built on the forced state.
+  // `incarnation` counts the agent's starts. If it has risen since the state was saved, an older release has
+  // run, which does not undo a force. It has built on the forced state, so going back would lose its
+  // decisions.
   if (before.incarnation !== state.incarnation) return rest
   // Whether the forced site has voted for itself on this ticket.
   const isSelfVoted = ({ ticket }: { readonly ticket: string }): boolean =>
     state.pledges.some((vote) => vote.ticket === ticket && vote.site === before.force.site)
+  // Such a ticket gets its earlier entry back. Only `pledgeNumber`, which orders the site's votes, keeps its
+  // highest value, so that no number is used twice.
   const tickets = state.tickets.map((entry) => {
     const found = before.tickets.find(({ ticket }) => ticket === entry.ticket)
     const heard = epoch(Math.max(entry.epoch, entry.heard ?? 0))
