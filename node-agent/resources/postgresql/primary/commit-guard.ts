@@ -12,6 +12,12 @@
  * known to have every acknowledged write, is empty. That makes a later rewind save all of this node's data.
  *
  * This shortens a gap but cannot prevent it: a failover before the end of the repair can lose writes.
+ *
+ * Besides the setting, the agent writes its own copy of the standbys (`waitsFor`) into the file. A file is
+ * *managed* if it has that copy, and *intact* if it is managed and the setting either matches the copy or
+ * blocks all commits. The server's *phase* is `replica` (a standby), `held` (a primary that acknowledges
+ * nothing) or `open` (commits wait for `waitsFor`). `instance.write` changes the file, and `instance.change`
+ * also reloads.
  */
 import { isSameData } from "../../../../protocol/canonical.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
@@ -26,7 +32,9 @@ export class CommitGuard {
   /** The standbys of the last `waitFor` since the instance was stopped. The file may be an older copy. */
   ordered: readonly string[] | undefined
   #hasGap = false
-  /** Rises whenever a changed setting is seen, because a change during a repair makes it worthless. */
+  /**
+   * Rises whenever a changed setting is seen. A repair during which it rose proves nothing, and ends no gap.
+   */
   #sightings = 0
   /** Number of `waitFor` calls in progress, including a repair. */
   #waits = 0
@@ -60,16 +68,20 @@ export class CommitGuard {
       return found
     }
     const last = this.knowsServer ? this.#last?.settings : undefined
-    // The agent has never run this server, so there is nothing to restore.
+    // The agent has never run this server, so it has ordered nothing that could have been changed.
     if (last === undefined && !isManaged(text)) return found
     // A standby has acknowledged nothing, so there is no gap.
     if (last?.phase === "replica") return last
     this.#noteGap()
-    // With an empty `complete`, all data is saved before a rewind (SPEC PG4).
+    // Any other server may have acknowledged writes alone. It is reported as `held`, so the next write of the
+    // file blocks its commits. With an empty `complete`, all data is saved before a rewind (SPEC PG4).
     return { ...(last ?? found), phase: "held", complete: [] }
   }
 
-  /** Supersedes a repair, and has the same effect. */
+  /**
+   * Carries out the cluster's order to wait for these standbys. A running repair is cancelled. The gap stays
+   * noted, so this call does the repair instead, with the new list.
+   */
   waitFor(replicas: readonly string[], signal: AbortSignal): Promise<void> {
     this.cancel()
     this.ordered = replicas
@@ -80,20 +92,26 @@ export class CommitGuard {
     this.#repair?.abort()
   }
 
-  /** `running` is the server's current value. A repair continues in the background. */
+  /**
+   * The health check of a primary. `running` is the server's current value of the setting. A repair that this
+   * starts continues in the background.
+   */
   checkPrimary(running: string): void {
     const text = this.#instance.settingsText
     const { waitsFor: inFile } = this.settingsIn(text)
+    // Until this process has been given an order, the file is the only record of the last one.
     const waitsFor = this.ordered ?? inFile
     // The file is well-formed but names other standbys: an older copy was put back.
     if (!isSameData(inFile, waitsFor)) {
       this.#noteGap()
       this.#instance.change({ phase: "held", waitsFor, complete: [] })
     }
-    // After a reload the value may differ for a moment, so it counts only if two checks in a row see it.
+    // The running value is compared with the file's, except while the agent itself is changing both. After a
+    // reload they may differ for a moment, so that counts only if two checks in a row see it.
     const differs = !this.isWaiting && running !== awaitedIn(text)
     if (differs && this.#differed) this.#noteGap()
     this.#differed = differs
+    // Writes back what `settingsIn` returns, which blocks commits if there is a gap.
     if (!isIntact(text)) this.#instance.change({})
     // There is nothing to repair, or a change of standbys is under way. If that leaves a gap, a later check
     // acts.
@@ -105,7 +123,11 @@ export class CommitGuard {
     })
   }
 
-  /** A standby acknowledges nothing, so it only needs the setting for its promotion (SPEC PG2). */
+  /**
+   * The health check of a standby. It acknowledges nothing, so it only needs the setting for its promotion
+   * (SPEC PG2). A gap from its time as primary ends here, because no repair is possible any more. The empty
+   * `complete` stays in the file, and still protects the data from a rewind without a copy.
+   */
   checkStandby(): void {
     if (!isIntact(this.#instance.settingsText)) this.#instance.change({ phase: "replica" })
     this.#endGap()
@@ -116,6 +138,7 @@ export class CommitGuard {
     try {
       const { phase } = this.#instance.settings()
       const isRepair = this.#hasGap
+      // Makes `waiting.ts` take its full path: block all commits, then have every standby confirm a write.
       if (isRepair && phase !== "replica") this.#instance.write({ phase: "held", complete: [] })
       const sightings = this.#sightings
       await waitFor(this.#instance, replicas, signal)

@@ -1,25 +1,32 @@
 /**
  * Promotes a standby that the cluster has chosen as the primary (SPEC RS8, RS9). A primary that was started
- * outside the cluster is adopted in the same way, without a restart.
+ * outside the cluster is adopted in the same way, without a restart. The *in-sync set* lists the nodes that
+ * have every acknowledged write. Only they may be promoted, and commits wait for all of them.
  *
  * After a plain `pg_promote()`, a server may acknowledge commits before any standby follows it, and a second
  * failure would lose them. So promotion and *opening* are separate steps:
  *
  * 1. Every standby is set to wait for a synchronous standby that does not exist. So when its recovery ends
- *    (`recovery-end.ts`), it acknowledges no commit, not even to a local client. An adopted primary gets the
- *    same setting first.
+ *    (`recovery-end.ts`), it acknowledges no commit, not even to a local client. An adopted primary gets such
+ *    a setting first, and step 2 observes that it has taken effect.
  * 2. It writes its *epoch*, the number that the cluster gave this promotion, into the database. From then on
  *    its data ranks above that of every earlier primary.
  * 3. It waits until all standbys of the in-sync set have that write, and so everything before it, including
  *    commits that were in flight when the old primary ended.
  * 4. Only then does `synchronous_standby_names` name the real standbys: the server is *open*.
  *
- * After a failure before step 4, the server has acknowledged nothing, so no write is lost when another node
- * is promoted instead. From step 4 on, the in-sync standbys have whatever it acknowledges.
+ * After a failure before step 4, a promoted standby has acknowledged nothing, so no write is lost when
+ * another in-sync node is promoted instead. An adopted primary did acknowledge writes before step 1, outside
+ * the cluster. Those are known to be on other nodes only after step 3. From step 4 on, the in-sync standbys
+ * have whatever the server acknowledges.
  *
  * Recovery is ended only while the node has the *right* to run the service: its leases on membership, quorum
- * and ticket last until `rightUntil`. Opening needs no such check, because a primary that has been replaced
- * waits forever for its successor, which is one of its in-sync standbys.
+ * and ticket last until `rightUntil`. Opening needs no such check. If this primary has been replaced
+ * meanwhile, its successor is one of the standbys that it waits for, and confirms none of its commits any
+ * more. Nor can this primary stop waiting for the successor: only a membership with quorum and the ticket can
+ * change the set, and that membership knows the successor's newer set (SPEC RS5, RS6, RS20). The exception is
+ * an operator who accepts a loss and chooses a node outside the set. Then only the end of the right stops
+ * this primary.
  */
 
 import type { AdjustedInstant } from "../../../../protocol/units.ts"
@@ -61,13 +68,14 @@ export async function promote(
     if (problems.length > 0) throw new Error(problems.join("; "))
   }
   const replay = await instance.within("the first query", signal, () => replayIfAnswered(instance))
-  // `replay` is undefined if the standby accepts no connections. Its settings are then checked afterwards.
+  // `replay` describes the server's recovery. It is undefined if the server does not answer yet. The settings
+  // are then checked after the end of recovery, which is still before the server opens.
   if (replay !== undefined) await checkSettings()
   // Connect before the promotion, because clients have to wait for this session's first write.
   let session = replay && instance.connect()
   try {
-    // A running primary is adopted: `held` makes its commits wait. `endRecovery` returns true if it had to
-    // restart the standby, which breaks the session.
+    // A server that is no standby is adopted: in the phase `held`, its commits wait for a standby that does
+    // not exist. `endRecovery` returns true if it had to restart the standby, which breaks the session.
     if (replay?.isStandby === false) await withRight(() => instance.change({ phase: "held" }))
     else if (await endRecovery(instance, { epoch, reported, withRight }, replay, signal)) session?.close()
     if (replay === undefined) await checkSettings()
@@ -80,33 +88,44 @@ export async function promote(
 
 /** Steps 2 to 4. */
 async function open(instance: Instance, epoch: string, session: Session, signal: AbortSignal): Promise<void> {
-  // Promotion has removed `standby.signal`. After a crash the server must restart as a standby, not as a
-  // primary that exposes writes which no other node has.
+  // Promotion has removed `standby.signal`, and this puts it back. After a crash the server must restart as a
+  // standby, not as a primary that exposes writes which no other node has. After a crash just before this
+  // line it may restart as a primary, but its settings file still makes it acknowledge nothing (step 1). The
+  // agent writes the signal file again whenever it starts the server.
   instance.markAsReplica()
   const write = await instance.within("the first write", signal, async (own) => {
+    // Lets the other nodes connect, by their entries in `pg_hba.conf`.
     await instance.housekeeping.admitNodes()
     const history = instance.wal.history()
+    // Besides the epoch, the statement sets up the role with which standbys connect. `verifier` is the hash
+    // of that role's password.
     const statement = epochStatement(epoch, history.at(-1)?.timeline ?? 1, instance.verifier)
-    // To save time, the server runs the statement while the agent writes the epoch to a file of its own.
+    // `hold` runs the statement, and returns once its commit is seen to block, which proves step 1. The
+    // result is that pending write. To save time, the agent meanwhile records the epoch in a file of its own.
     const [held] = await Promise.all([
       hold(instance, statement, own, session),
       noteOwnEpoch(instance, history, epoch),
     ])
     return held
   })
-  // A standby that does not confirm is no failure of this server. The core removes it from the set (RS10).
+  // Step 3. A standby that does not confirm is no failure of this server, so the timer only adds a note to
+  // the status. The wait ends when the cluster has removed that standby from the set (SPEC RS10).
   const { startTimeout } = instance.options.config
   const text = `it opens once its in-sync standbys confirm its first write, and has waited ${startTimeout} ms`
   const timer = setTimeout(() => instance.notes.set("opening", { effect: "fault", text }), startTimeout)
   try {
     await untilStandbysHaveAll(instance, signal)
     const { waitsFor } = instance.settings()
-    // Step 4. A primary streams from no `source`, and the `complete` standbys have all its writes.
+    // Step 4. `waitsFor` names the standbys that the cluster has ordered this server to wait for. They are
+    // recorded as `complete`, that is, known to have every acknowledged write. A primary streams from no
+    // `source`.
     instance.change({ phase: "open", source: "", complete: waitsFor })
     // With `alone = "wait"` and too few standbys, the server waits for a `missing` one that does not exist.
-    // The epoch is committed locally, so the agent only cancels its own wait for the acknowledgement.
+    // The agent then cancels its own wait, which would not end. That is safe: the epoch is committed locally,
+    // the real standbys have it since step 3, and the commits of clients stay blocked.
     if (waitsFor.includes(missing)) await write.withdraw()
     else await write.acknowledged()
+    // Only a standby needs the file with the replication password. Here it would only get into backups.
     removePassfile(instance)
   } finally {
     clearTimeout(timer)
@@ -114,7 +133,11 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
   }
 }
 
-/** This server is the primary, so its own timelines are also the primary's. A failure becomes a rejection. */
+/**
+ * Records which timeline this epoch writes, so that the agent can tell the data's epoch without SQL.
+ * `noteEpoch` takes this server's timelines and the primary's, which are the same here. The function is async
+ * so that an error reaches the caller through the same promise as one of the concurrent write.
+ */
 async function noteOwnEpoch(instance: Instance, history: Lineage, epoch: string): Promise<void> {
   noteEpoch(instance, history, history, epoch)
 }

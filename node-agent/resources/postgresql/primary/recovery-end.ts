@@ -9,9 +9,10 @@
  * 2. records that end on disk (`promise`), so that the check survives a crash of the agent;
  * 3. promotes as `pg_ctl promote` does, with a file and a signal, because a standby may accept no
  *    connections;
- * 4. checks that the new timeline begins at or after the recorded end.
+ * 4. checks that the new timeline begins at or after the recorded end (`promotionLoss`).
  *
- * The server acknowledges no commit until `promotion.ts` opens it, which does not happen if this throws. So a
+ * Every standby is set to wait for a synchronous standby that does not exist. So the server acknowledges no
+ * commit until `promotion.ts` replaces that setting (*opens* it), which does not happen if this throws. So a
  * short recovery fails the promotion, and no other node's data is replaced from this one.
  */
 import { existsSync } from "node:fs"
@@ -31,12 +32,19 @@ import { until } from "../until.ts"
 
 /** Time in ms between attempts to remove what delays the end of recovery. */
 const retryInterval = 50
-/** A server exits at each change of the primary's limits that it has not replayed yet. */
+/**
+ * A standby exits when it replays a record in which the primary raised a limit such as `max_connections`
+ * above its own. It is restarted with the higher limit, at most this many times for that reason.
+ */
 const restartsMax = 3
 
 export interface Promotion {
+  /** The number that the cluster gave this promotion. */
   readonly epoch: string
-  /** The offset because of which the cluster chose this node. 0 if this process has reported none. */
+  /**
+   * The offset because of which the cluster chose this node. 0 if this process has reported none. Step 1 then
+   * refuses nothing, but step 4 still applies.
+   */
   readonly reported: number
   /**
    * Runs `action` as soon as the node's leases allow it to be the primary, with no `await` between the check
@@ -45,13 +53,17 @@ export interface Promotion {
   readonly withRight: (action: () => void) => Promise<void>
 }
 
-/** Returns whether the server had to be restarted. `replay` is left out if the standby does not answer. */
+/**
+ * Returns whether the server had to be restarted. `replay` is the standby's own account of its recovery, and
+ * is undefined if it does not answer. The end of the WAL is read from the files in either case.
+ */
 export async function endRecovery(
   instance: Instance,
   { epoch, reported, withRight }: Promotion,
   replay: Replay | undefined,
   signal: AbortSignal,
 ): Promise<boolean> {
+  // `lineage` lists the timelines of the WAL on disk, each with where it begins and ends.
   const { lineage } = await instance.within("reading the WAL", signal, (own) =>
     instance.wal.read(replay?.replayed ?? 0, own),
   )
@@ -62,7 +74,8 @@ export async function endRecovery(
   }
   promise(instance, lineage, epoch)
   const trigger = join(instance.data, "promote")
-  // A server that was started by hand may have a recovery target.
+  // A server that was started by hand may have a recovery target. The agent starts it again without one. If
+  // the standby did not answer, a target goes unnoticed here, and step 4 catches a loss.
   let needsRestart = replay?.target !== undefined
   for (let restarts = 0; ; restarts += 1) {
     if (needsRestart) {
@@ -86,6 +99,7 @@ export async function endRecovery(
     if (needsRestart && restarts < restartsMax) continue
     if (needsRestart)
       throw new Error(`the server exited during its promotion; see ${instance.installation.log}`)
+    // Step 4. It also refuses data whose last timeline came from a restore or a promotion by hand.
     const loss = promotionLoss(instance, instance.wal.history())
     showPromotionLoss(instance, loss)
     if (loss !== undefined) throw new Error(loss.reason)
@@ -106,6 +120,7 @@ async function untilPromoted(instance: Instance, trigger: string, signal: AbortS
     // `wal_retrieve_retry_interval`, so it gets the signal with which the postmaster wakes it.
     if (existsSync(trigger)) signalServer(instance.data, "SIGUSR1")
     else signalProcess(instance.data, "startup", "SIGUSR2")
+    // A client's query can hold up replay without limit. `endReaders` ends the clients' sessions if one does.
     if (isEndingReaders) return undefined
     isEndingReaders = true
     // Not awaited, because the promotion must not depend on an answer.

@@ -12,10 +12,13 @@
  * 2. It names the real standbys (the phase `open`), and waits until the write is acknowledged. WAL is
  *    sequential, so they then have every earlier commit too.
  *
- * Removing a standby needs only step 2, because the old setting already waits for all that remain.
+ * Removing a standby needs only step 2, because the old setting already waits for all that remain. The caller
+ * decides whether a standby may be removed: it passes the list only after the cluster has stored the change.
  *
  * `waitsFor` lists the synchronous standbys, and `complete` those that are known to have every acknowledged
- * write. `missing` is a name that no standby has. It blocks all commits while too few are in sync.
+ * write. `missing` is a name that no standby has. It blocks all commits while too few are in sync. A server
+ * in the phase `replica` is a standby, or is promoted but not opened yet, and acknowledges nothing.
+ * `instance.write` changes only the settings file, and `instance.change` also reloads the server.
  */
 import { missing } from "../agent-settings.ts"
 import type { Instance } from "../instance.ts"
@@ -34,7 +37,10 @@ const nudge = `DO $$ BEGIN
   PERFORM pg_logical_emit_message(true, 'quorumbeat', '');
 END $$`
 
-/** Succeeds once commits wait for exactly these standbys, and they have all earlier WAL. */
+/**
+ * On a primary, succeeds once commits wait for exactly these standbys, and they have all earlier WAL. With
+ * `missing` among them, no commit is acknowledged at all. On a standby, the list is only recorded.
+ */
 export async function waitFor(
   instance: Instance,
   replicas: readonly string[],
@@ -45,7 +51,10 @@ export async function waitFor(
   if (phase === "replica") return instance.write({ waitsFor: replicas })
   const next = { waitsFor: replicas, complete: complete.filter((name) => replicas.includes(name)) }
   if (replicas.includes(missing)) {
-    // No commit is acknowledged from now on, so standbys that had every acknowledged write still do.
+    // With `missing` in the list, the phase `open` blocks all commits just as `held` does, and `hold`
+    // observes that. Standbys that had every acknowledged write therefore still do, so `complete` stays as it
+    // is. The probe can never be acknowledged, so the standbys' flush positions replace step 2, and its wait
+    // is cancelled.
     instance.change({ waitsFor: replicas, phase: "open" })
     const write = await hold(instance, probe, signal)
     await untilStandbysHaveAll(instance, signal)
@@ -57,6 +66,7 @@ export async function waitFor(
     instance.change(next)
     await new Write(instance, instance.connect(), probe, signal).acknowledged()
   } else {
+    // Steps 1 and 2.
     instance.change({ ...next, phase: "held" })
     const write = await hold(instance, probe, signal)
     instance.change({ phase: "open" })
@@ -68,6 +78,7 @@ export async function waitFor(
 /**
  * Runs `statement` on a server that should acknowledge nothing. Returns once the statement blocks, which
  * shows that the setting has taken effect. A statement that was acknowledged ran too early and is repeated.
+ * So the statement must be harmless to repeat.
  */
 export async function hold(
   instance: Instance,
@@ -110,7 +121,10 @@ export class Write {
     this.#session.query(statement).then(() => ended(), ended)
   }
 
-  /** A backend that waits for a standby does not notice that its client is gone, and would keep its slot. */
+  /**
+   * Ends the backend of a cancelled write. One that waits for a standby does not notice that its client is
+   * gone, and would keep its connection slot.
+   */
   #abandon(): void {
     this.#session.close()
     this.#pid
@@ -136,14 +150,17 @@ export class Write {
     })
   }
 
-  /** Cancels the wait. The statement stays committed locally, and no client is notified. */
+  /**
+   * Cancels the wait for the standbys. PostgreSQL then reports success, although the statement may be
+   * committed only locally. That misleads no client, because the statement is the agent's own.
+   */
   async withdraw(): Promise<void> {
     if (this.#outcome === undefined)
       await this.#instance.query(`SELECT pg_cancel_backend(${await this.#pid})`)
     await this.acknowledged()
   }
 
-  /** Throws the reason if the statement has failed. */
+  /** Waits until the statement has finished, and throws the reason if it has failed. */
   async acknowledged(): Promise<void> {
     const { failure } = await until(this.#signal, async () => {
       if (this.#outcome === undefined) await this.#instance.query(nudge)
@@ -154,8 +171,9 @@ export class Write {
 }
 
 /**
- * Waits until all synchronous standbys have flushed the WAL up to the current insert LSN. The list of
- * standbys may change meanwhile, because one of them may fail.
+ * Waits until all synchronous standbys have flushed the WAL up to the current insert LSN. The list is read
+ * again in each round, because the cluster may remove a failed standby meanwhile. `missing` is left out,
+ * because it stands for no node that could be promoted.
  */
 export async function untilStandbysHaveAll(instance: Instance, signal: AbortSignal): Promise<void> {
   const [[position = ""] = []] = await instance.query("SELECT pg_current_wal_insert_lsn()")
