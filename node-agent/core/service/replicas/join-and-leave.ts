@@ -17,6 +17,11 @@
  *
  * A primary is *open* once all in-sync nodes have its first write, which contains its epoch. The set's
  * `floor` is a position that all its nodes have reached. It exposes a disk that has lost data since.
+ *
+ * The *ticket* is the right of one site to run the service. Its *voters* are its sites and the witness. The
+ * setting `other_sites` makes writes wait for nodes of other sites too. A node's *standing* is its own report
+ * on its replica: `promotable`, `unusable` (it needs a rewind or copy), `unknown` (no current report), or
+ * `not-asked` (it cannot report, because of an older agent or maintenance).
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -57,6 +62,7 @@ interface RunningService extends ServiceInView {
 /**
  * The content of the next set, or undefined if the current one stays. Makes one change at a time, and
  * removals come first because writes wait for them. Returning `set` orders it again under a new number.
+ * `next-set.ts` has checked that this site holds the ticket.
  */
 export function whileRunning(
   node: ServiceState,
@@ -77,7 +83,9 @@ export function whileRunning(
   const moveTarget = orderedMove(node, service.ticket)
   const isInvited = (member: NodeId) =>
     mayWaitForOtherSites(node, service) || [node.self.site, moveTarget].includes(siteOf(node, member))
-  // A node stays if it keeps up, has not been found to lack earlier writes, and is not shutting down.
+  // A node stays if it keeps up, has not reported data below a position that all in-sync nodes are known to
+  // have had (`belowMark`), is at a site that may be in the set, and is not shutting down. A detached node
+  // has to qualify like a joining one. It needs no joining step, because nothing was acknowledged without it.
   const isWaitedFor = (member: NodeId) =>
     (wasDetached(member) ? isReady(node, service, primary, member) : confirming.includes(member)) &&
     !hasNote(node, service, member, belowMark) &&
@@ -91,13 +99,14 @@ export function whileRunning(
     set.nodes.filter((member) => member !== owner && isWaitedFor(member)),
     most,
   )
-  // A replica needs a rewind or copy, which waits until the floor has this epoch (SPEC RS38). A detached node
-  // would keep the floor from rising.
+  // Some replica needs a rewind or copy, which waits until the floor has this epoch (SPEC RS38). A detached
+  // node would keep the floor from rising, so in that case none is kept.
   const needsFloor =
     set.floor.epoch !== epoch &&
     service.nodes.some((id) => promotabilityOf(node, service, id, epoch) === "unusable")
-  // Failed nodes stay as detached, but only as many as writes would wait for anyway. None becomes detached
-  // before the primary is open, because it may lack something that clients will read (SPEC RS9).
+  // Failed nodes stay as detached, but only as many as are missing before writes can go on
+  // (`missingReplicas`, which is 0 without `alone = "wait"`). None becomes detached before the primary is
+  // open, because it may lack something that clients will read (SPEC RS9).
   const detached = set.nodes
     .filter((member) => member !== owner && !waitedFor.includes(member) && (isOpen || wasDetached(member)))
     .filter((member) => !needsFloor && isInvited(member) && mayBeDetached(node, service, member, epoch))
@@ -111,10 +120,13 @@ export function whileRunning(
     return { ...set, joining: [] }
   // The primary reports the number of the last set in effect, and a position that all its nodes have reached.
   const isInEffect = reported.set === set.number
-  // From its first write on, the new primary's epoch is in the data of all in-sync nodes (SPEC RS9).
+  // From its first write on, the new primary's epoch is in the data of all in-sync nodes (SPEC RS9). A
+  // detached node receives nothing, so the floor must not rise while there is one. The new floor is used
+  // below only if the set is in effect.
   const raisesFloor = isOpen && detached.length === 0
   const floor = raisesFloor ? reported.position : set.floor
-  // Another membership ordered the set, and it may never have been delivered to the primary.
+  // Another membership ordered the set, and it may never have been delivered to the primary. A primary acts
+  // only on delivered sets, so this one is ordered again (SPEC RS6).
   if (!isInEffect && !isOfThisRing(set, view)) return set
   // `leaving` nodes are at other sites, and are waited for until a majority of the ticket's voters (its sites
   // and the witness) has stored this very set. While such a node holds up writes, the set is not in effect,
@@ -128,11 +140,14 @@ export function whileRunning(
     return { nodes: [...nodes, ...set.joining], joining: [], floor, detached }
   }
   const rules = rulesAfter(node, service, set)
-  // Only the fields about the ticket's voters have changed.
+  // The ticket's voters, or the witness's ability to store sets, are no longer as the set records them. It is
+  // ordered again with the same nodes, and `next-set.ts` fills in those fields.
   if (isInEffect && (rules.voters !== set.voters || rules.witness !== set.witness)) return set
+  // Replicas outside the set that have kept up for long enough.
   const followers = joinCandidates(node, running, primary).filter(
     (each) => each.wait === 0 || hasLasted(node, each, now),
   )
+  // Before the ticket moves, the ready replicas at its target join at once, and regardless of `synchronous`.
   const successors =
     moveTarget === undefined
       ? []
@@ -144,9 +159,11 @@ export function whileRunning(
   )
   // First step of joining.
   if (joining.length > 0) return { ...set, joining }
-  // No node joins or leaves, and the primary's position is not known to be on all in-sync nodes.
+  // No node joins or leaves, so only the floor or the history could change. Both wait until the primary's
+  // reported position is known to be on all in-sync nodes.
   if (!raisesFloor || !isInEffect) return undefined
-  // A new primary has opened, or its high-water marks need a new `history` (`marks.ts`).
+  // A new primary has opened, so the floor rises to its epoch. Or the set needs a new `history`: the number
+  // that makes the positions which this primary announces outrank all earlier ones (`marks.ts`).
   const history = historyOfOpen(node, service, set, epoch) ?? set.history
   return set.floor.epoch !== epoch || history !== set.history ? { ...set, floor, history } : undefined
 }
@@ -155,7 +172,9 @@ type PrimaryView = NonNullable<ReplicaReport["primary"]>
 
 /**
  * The replica has caught up, and its own node says that it could be promoted (SPEC RS39). A node that cannot
- * say, because of an older agent or maintenance, passes too. It has to follow for some time before it joins.
+ * say, because of an older agent or maintenance, passes too. It has to follow for some time before it joins
+ * (`joinCandidates`). Either way the two steps of joining ensure that it has all writes. `unconnected`
+ * replicas are listed as confirming only because their time to connect has not run out.
  */
 function isReady(node: ServiceState, service: ServiceConfig, primary: PrimaryView, id: NodeId): boolean {
   if (!primary.confirming.includes(id) || primary.unconnected?.includes(id)) return false
@@ -163,8 +182,9 @@ function isReady(node: ServiceState, service: ServiceConfig, primary: PrimaryVie
 }
 
 /**
- * Data in the set is never replaced. So a node stays as detached only if it is able to report that it needs a
- * rewind or copy, and has not done so (SPEC RS40). That report is called its `standing`.
+ * The data of a node in the set is never replaced, so a detached node that needs a rewind or copy could block
+ * writes for good. A node therefore stays as detached only if it can report that need, and has not done so
+ * (SPEC RS40). An `unknown` standing passes, because a node that is down reports when it returns.
  */
 export function mayBeDetached(node: ServiceState, service: ServiceConfig, id: NodeId, epoch = ""): boolean {
   // Older agents know no detached nodes, and a node that was taken off the service never returns.
@@ -172,6 +192,8 @@ export function mayBeDetached(node: ServiceState, service: ServiceConfig, id: No
   // Its data lacks writes that were acknowledged.
   if (hasNote(node, service, id, belowMark)) return false
   const standing = promotabilityOf(node, service, id, epoch)
+  // At this site, `not-asked` can only mean maintenance here, and the node reports once that ends. At another
+  // site it may mean an older agent, which never will.
   return standing === "not-asked" ? siteOf(node, id) === node.self.site : standing !== "unusable"
 }
 
@@ -187,7 +209,9 @@ function canSiteStoreSet(node: ServiceState, { name, ticket }: ServiceConfig, id
   const hasSetReport = words.some(
     (word) => word.voter === site && word.service === name && word.epoch === epoch,
   )
-  // The heartbeats of older agents stand in for set reports (SPEC RS29).
+  // The heartbeats of older agents stand in for set reports, but only while the ticket is about to move to
+  // that site (SPEC RS29). Its heartbeats lack `counts` if it has an older agent, and `hasOlderAgent` says
+  // that this site has one.
   const reported = site && node.sites.get(site)?.replicas.get(name)
   const isOlder =
     reported !== undefined &&
@@ -196,6 +220,9 @@ function canSiteStoreSet(node: ServiceState, { name, ticket }: ServiceConfig, id
   return (hasSetReport || isOlder) && isPresentElsewhere(node, id)
 }
 
+/**
+ * Whether this membership ordered the set. The last but one part of a set's number is the ring's sequence.
+ */
 function isOfThisRing({ number }: InSyncSet, { ring }: View): boolean {
   return number.split(".").at(-2) === String(ring.sequence)
 }
@@ -234,7 +261,10 @@ function firstOfEachSite(node: ServiceState, ids: readonly NodeId[], most: numbe
 
 /**
  * Whether the next set names the ticket's voters, so that a majority of them must store it before a node of
- * another site is dropped. It does while all of them keep sets, or writes wait for another site (SPEC RS29).
+ * another site is dropped. Sets begin to name them once every voter is known to store sets (`mayNameVoters`).
+ * If the current set names them (`isAtVoters`), the next one does too, unless a voter runs an older release
+ * and no write waits for another site. A new holder of the ticket then has to hear from this site itself
+ * before it promotes (SPEC RS29).
  */
 export function rulesAfter(node: ServiceState, service: ServiceConfig, set: InSyncSet | undefined): Rules {
   if (!isAtVoters(node, set)) return rulesOf(node, service, set !== undefined && mayNameVoters(node, service))

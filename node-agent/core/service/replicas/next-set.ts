@@ -16,10 +16,10 @@
  *   (its sites and the witness) has stored that set. The next holder asks enough voters to learn of it.
  * - A new primary is assigned together with its set, and waits for those nodes from its first write on.
  *
- * Two changes give up that guarantee, and both follow from an operator's action. `service accept-loss`
- * reduces the set to a node of the operator's choice. And a set *lapses* when its service is removed or gets
- * another data directory. `candidates.ts` then compares the data of all nodes, and the next set has only the
- * chosen one.
+ * The first set of a service has no predecessor to rely on (`candidates.ts`). After that, two changes give up
+ * the guarantee, and both follow from an operator's action. `service accept-loss` reduces the set to a node
+ * of the operator's choice. And a set *lapses* when its service is removed or gets another data directory.
+ * `candidates.ts` then compares the data of all nodes, and the next set has only the chosen one.
  *
  * Fields of a set, besides `nodes` (the primary first) and `leaving`:
  *
@@ -30,6 +30,12 @@
  * - `floor` is a position (a primary's epoch and an offset) that all its nodes have reached.
  * - `history` rises when the data may go back on purpose (`marks.ts`).
  * - `forks` says where the last primaries were promoted (`data-checks.ts`).
+ * - `epoch` identifies the primary's assignment. `voters` names the ticket's voters when the set was made.
+ *
+ * The *ticket* is the right of one site to run the service, as in Booth. A *view* is the current membership
+ * at this site. `setOf` is the set that this site has agreed on, and `newestSet` also considers what other
+ * sites and the witness report. `awaitedIn` lists a set's in-sync, joining and leaving nodes: all that writes
+ * wait for.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -78,19 +84,22 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
     // An assignment is under way, and brings its own set.
     if (view.assigning.has(service.name)) return []
     const underWay = view.settling.get(service.name)
-    // A set was ordered and is not delivered yet. Nothing else is decided until it is.
+    // A set was ordered and is not delivered yet (it is `settling`). Nothing else is decided until it is.
+    // Returning it again does not order it twice (see `orderSets`).
     if (underWay !== undefined) return [underWay]
     const set = setOf(node, service)
-    // Another site has ordered a newer set, and all members here store it as it is. A site that is new or has
-    // lost its state first waits until a ticket holder is certain which set is the newest, because it would
-    // otherwise vouch for a stale one as a voter (SPEC RS26.2).
+    // Another site has ordered a newer set, and all members here store it as it is. That needs no ticket,
+    // because it decides nothing new. A site that is new or has lost its state first waits until a ticket
+    // holder is certain which set is the newest, because it would otherwise vouch for a stale one as a voter
+    // (SPEC RS26.2).
     const newest = newestSet(node, service)
     if (newest !== undefined && newest !== set) return mayStore(node, service, newest) ? [newest] : []
     const assignment = currentAssignment(record, view)
     // Another site may have a primary by now.
     if (!holdsTicketOf(node, service, assignment, now)) return []
-    // Second step of leaving: the voters have stored the first. A forced quorum does without them, once an
-    // operator has accepted the loss.
+    // Second step of leaving: the voters have stored the first. A quorum that an operator has forced
+    // (`decidesAlone`) does without them, but only once the operator has also accepted the possible loss of
+    // writes for this service.
     if (
       set?.leaving !== undefined &&
       (isStoredByVoters(node, service, set) || (decidesAlone(node) && !needsAcceptedLoss(node, situation)))
@@ -98,6 +107,7 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
       const { leaving: _, ...rest } = set
       return [{ ...rest, number: numberAfter(node, situation, set) }]
     }
+    // Without a primary, only an accepted loss leads to a new set here. With one, nodes may join or leave.
     const next =
       assignment === undefined
         ? afterLoss(record, set)
@@ -109,11 +119,12 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
     // `service remove` reduces the set in the same way as an accepted loss. The set is then *final*: it has
     // lapsed, and records which node goes on outside the cluster (SPEC RS34).
     const isFinal = assignment === undefined ? record.lossAccepted?.isFinal : undefined
-    // The primary's epoch is recorded so that a successor can keep this primary as detached (see below).
+    // The primary's epoch is recorded for `detachedPredecessor`, which needs it at the next failover.
     const waiting = {
       ...(detached.length > 0 && { detached }),
       ...(service.alone === "wait" && assignment && { epoch: assignment.epoch }),
     }
+    // An accepted loss starts a new history, so that positions recorded for the lost data no longer apply.
     const history = assignment === undefined ? newHistory(node, service) : (next.history ?? set?.history)
     // The scope says which data the set is about. It has a digest of the data directories, by which any node
     // can tell that the set has lapsed.
@@ -141,7 +152,9 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
  * still consider them in sync, so the primary keeps waiting for them (SPEC RS24).
  */
 function withLeaving(node: ServiceState, set: InSyncSet, before: readonly NodeId[]): InSyncSet {
-  // This set is not stored at the voters. The next holder then waits for this site's own report (SPEC RS29).
+  // The set names no voters: the ticket has one site, or not all voters store sets yet. Nodes may then leave
+  // at once, because a new holder whose newest set names no voters promotes nothing until the site that made
+  // that set has reported its last one (SPEC RS29).
   if (set.voters === undefined) return set
   const leaving = before.filter((id) => siteOf(node, id) !== node.self.site && !awaitedIn(set).includes(id))
   return leaving.length === 0 ? set : { ...set, leaving }
@@ -161,7 +174,8 @@ function holdsTicketOf(
   // No other site can run the service.
   if (ticket === undefined || !needsTicket(node, service.ticket)) return true
   // A primary's epoch begins with the ticket epoch under which it was assigned. If that is not the current
-  // one, another site may have held the ticket in between.
+  // one, another site may have held the ticket in between. Without a primary, it is enough that the site
+  // holds the ticket now (`gainedAt`). In both cases the votes for it must not have expired (`holdsTicket`).
   const isCurrent =
     assignment === undefined
       ? ticket.gainedAt !== undefined
@@ -177,7 +191,10 @@ function replicatedServices({ config, ordered, view }: ServiceState): readonly S
   })
 }
 
-/** The set after `service accept-loss`. The operator's consent covers one set, and no later one. */
+/**
+ * The set after `service accept-loss`. The operator's consent covers one set, and no later one. The floor is
+ * reset, because the chosen node may be below it.
+ */
 function afterLoss({ lossAccepted }: ServiceRecord, set: InSyncSet | undefined): SetContent | undefined {
   if (lossAccepted === undefined || lossAccepted.set !== (set?.number ?? noSet)) return undefined
   return { nodes: [lossAccepted.node], joining: [], floor: noPosition }
@@ -197,7 +214,10 @@ export function timedConditionsOfReplicas(node: ServiceState): readonly TimedCon
   })
 }
 
-/** The set that comes with an assignment: the new primary, and the nodes that can follow it (SPEC RS8). */
+/**
+ * The set that comes with an assignment: the new primary, and the nodes that can follow it (SPEC RS8). The
+ * caller has checked that `primary` may be promoted (`candidates.ts`).
+ */
 export function setForAssignment(
   node: ServiceState,
   name: InSyncSet["service"],
@@ -211,9 +231,9 @@ export function setForAssignment(
   if (view.assigning.has(name)) return view.settling.get(name)
   const set = setOf(node, service)
   // In a failover, other sites report no positions, so it is unknown whether their in-sync nodes can follow.
-  // With `other_sites`, those that are up stay in the set, so that a failed promotion does not evict the only
-  // other good copy. That is safe, because the new primary waits for them. One that cannot follow leaves
-  // later, like any stalled replica (SPEC RS24.4).
+  // With `other_sites`, the setting that makes writes wait for other sites, those that are up stay in the
+  // set, so that a failed promotion does not evict the only other good copy. That is safe, because the new
+  // primary waits for them. One that cannot follow leaves later, like any stalled replica (SPEC RS24.4).
   const isPresent = (id: NodeId) => isPresentElsewhere(node, id)
   // A lapsed set may describe other data (`set-scope.ts`), so none of its nodes or positions carry over.
   const valid = hasLapsed(node, service, set) ? undefined : set
@@ -237,7 +257,8 @@ export function setForAssignment(
   }
   const ticket = node.tickets.get(service.ticket)
   // Another site may have accepted a loss since the last epoch, in a set that no other voter has stored. So
-  // the first assignment of an epoch lists all other nodes of other sites as leaving.
+  // unless this site made the last set at its current ticket epoch (`isOfThisGrant`), all nodes of other
+  // sites that are not in the new set are listed as leaving.
   const before = ticket === undefined || isOfThisGrant(node, ticket, set) ? awaitedIn(set) : service.nodes
   return withLeaving(node, { ...next, ...rulesAfter(node, service, set) }, before)
 }
@@ -258,11 +279,15 @@ function detachedPredecessor(
   const { service } = situation
   // There is no other predecessor, or its epoch is unknown. Sets have one only with `alone = "wait"`.
   if (last === undefined || last === primary || epoch === undefined) return undefined
+  // Without the last primary, too few replicas would be in sync for any write to be acknowledged.
   const isNeeded = missingReplicas(service, { nodes: following.filter((id) => id !== last) }) > 0
   // A node of another site belongs in the set only if the service has `other_sites`.
   const isInvited = siteOf(node, last) === node.self.site || service.otherSites !== undefined
+  // The new primary's data has the last primary's epoch, and the last primary is not known to have lost data.
+  // An absent one passes, because its position is checked before it is ever promoted.
   const hasAll =
     positionOf(node, situation, primary)?.epoch === epoch && dataOn(node, situation, last) !== "lost"
+  // `mayBeDetached` refuses a node that is known to need a rewind or copy, or could not report that need.
   return isNeeded && isInvited && hasAll && mayBeDetached(node, service, last) ? [last] : undefined
 }
 
@@ -293,7 +318,7 @@ export function orderSets(step: ServiceStep, sets: readonly InSyncSet[]): void {
   // none. The change is proposed again once that member is upgraded or gone.
   if (sets.length === 0 || ringVersion(step.node) < keepsInSyncSets) return
   for (const set of sets) {
-    // A set of this service is already on its way.
+    // `beginAct` marks the order as pending, and returns false if a set of this service already is.
     if (!beginAct(step.node, `in-sync:${set.service}`)) continue
     noteSettling(step.node, set)
     order(step, { kind: "in-sync", set })
