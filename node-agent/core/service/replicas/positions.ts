@@ -5,9 +5,10 @@
  * Before a failover, the coordinator needs the positions of the in-sync nodes: to see that they still have
  * their data, and to choose the furthest. A node without an answer is not chosen.
  *
- * An old answer could mislead the coordinator, because the disk may have been exchanged since. So an answer
- * is discarded, and the instance is asked again, whenever the membership, the in-sync set or the highest
- * *high-water mark* changes. That mark is a position that all in-sync nodes are known to have had.
+ * An old answer could mislead the coordinator, because the disk may have been exchanged since. So while
+ * positions are needed, an answer is discarded, and the instance is asked again, whenever the membership, the
+ * in-sync set or the highest *high-water mark* changes. That mark is a position that all in-sync nodes are
+ * known to have had.
  *
  * An answer can still be wrong, in either direction:
  *
@@ -22,6 +23,11 @@
  *
  * While another node is the primary, `inspection.ts` asks instead, to find out whether the data may be
  * replaced.
+ *
+ * The *in-sync set* lists the nodes that have every acknowledged write. It is not *usable* if none is known,
+ * or if the service was removed or got another data directory since. The *ticket* is the right of one site to
+ * run the service. Asking changes no data, so an unnecessary question is harmless, and a missing one only
+ * delays a promotion.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -41,7 +47,10 @@ import { needsAllPositions } from "./set-scope.ts"
 import { currentAssignment, noSet, setOf } from "./sets.ts"
 import { instanceOf, update } from "./state.ts"
 
-/** Called in each step in which the instance is a replica. */
+/**
+ * Called in each step in which the instance is a replica. `primary` is the one that it should follow, at any
+ * site.
+ */
 export function watchPosition(
   step: ServiceStep,
   service: ServiceConfig,
@@ -52,7 +61,10 @@ export function watchPosition(
   const { view } = node
   const before = instanceOf(node, service.name)
   const isSought = view !== undefined && isPositionSought(node, service, record, view)
+  // While a new membership forms, the answer would be discarded anyway.
   if (isSought && node.membership.kind === "operational") askPosition(step, service, view)
+  // An inspection and a request for the choice of a primary exclude each other. An inspection clears `asked`,
+  // so the next failover asks afresh.
   let inspection = isSought ? undefined : before.inspection
   if (!isSought && primary !== undefined) inspection = inspect(step, service, primary.epoch, inspection)
   // The finding is the status note that the inspection leads to: this replica is behind the mark, or has
@@ -64,8 +76,8 @@ export function watchPosition(
 
 /**
  * While there is no primary, the members have to know each replica's position. A site without the ticket
- * never has a primary, but its replicas follow the one at the ticket's holder. So it asks only if the holder
- * is lost or looks for a successor (SPEC RS21.3).
+ * never has a primary, but its replicas follow the one at the ticket's holder. So it asks only in the cases
+ * below, in which one of its own nodes may be chosen or compared (SPEC RS21.3).
  */
 function isPositionSought(
   node: ServiceState,
@@ -73,17 +85,20 @@ function isPositionSought(
   record: ServiceRecord,
   view: View,
 ): boolean {
-  // A primary that shuts down cleanly is still sending, so positions would differ only temporarily.
+  // A member is still assigned as primary. Even one that is shutting down still sends, so positions are asked
+  // for only after it has ended.
   if (currentAssignment(record, view) !== undefined) return false
   const set = setOf(node, service)
   // This site has to choose a primary, or the service has never had one.
   if (!isWithoutTicket(node, service) || set === undefined) return true
-  // The site with the ticket has no usable set, and must compare the nodes of all sites.
+  // The site with the ticket has no primary, and must compare the nodes of all sites: it has no usable set,
+  // or might create an empty database.
   if (needsAllPositions(node, service, set) && !isServedElsewhere(node, service)) return true
-  // That site has lost its data, so an operator may accept the loss here.
+  // The site with the ticket reports that none of its in-sync nodes can show its data, so an operator may
+  // accept the loss here.
   if (sitesReporting(node, service, "lostFor").length > 0) return true
-  // That site wants to hand the ticket over. Or this site has no in-sync node and hears of no running
-  // primary, so an operator may accept the loss here.
+  // The site with the ticket has no primary and wants to hand the ticket over. Or this site has no in-sync
+  // node and hears of no running primary, so an operator may accept the loss here.
   return isSuccessorSought(node, service) || isDataLost(node, service)
 }
 
@@ -109,6 +124,9 @@ export function questionOf(node: ServiceState, service: ServiceConfig, { ring }:
   return `${ringKey(ring)}${mark ? `/${mark.offset}` : ""} ${setOf(node, service)?.number ?? noSet}`
 }
 
+/**
+ * Takes the instance's answer. One that counts is kept in `position`, from where it is sent to the members.
+ */
 export function onPosition(
   { node, now }: ServiceStep,
   name: ServiceName,
@@ -120,10 +138,13 @@ export function onPosition(
   // The answer to a request of `inspection.ts`.
   if (inspection !== undefined && set === questionFor(inspection.epoch))
     return update(node, name, { inspection: withPosition(node, service, inspection, position, now) })
-  // A late answer about an earlier set. An answer names only the set, with which the question ends.
+  // A late answer about an earlier set. An answer names only the set, whose number is the last part of
+  // `asked`. So one that was requested for an earlier membership or mark passes. The header says why that is
+  // safe.
   if (asked?.endsWith(` ${set}`) !== true) return
-  // This agent has not seen the last primary take writes, so it may have missed the last marks. The
-  // coordinator then waits longer for other nodes (SPEC RS37.2).
+  // `seenEpoch` is the last primary that this agent has seen take writes. If that is older than the primary
+  // of the floor, the agent may have missed the last marks, and the answer is *cold*. If all answers are
+  // cold, the coordinator waits longer for other nodes (SPEC RS37.2).
   const isCold = compareActivations(seenEpoch, setOf(node, service)?.floor.epoch ?? "0") < 0
   // A coordinator of an older release knows no marks, and would accept data that is behind one. Such data
   // (`flawOf`) is therefore reported with epoch 0, which that coordinator refuses as empty.

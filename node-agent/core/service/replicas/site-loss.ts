@@ -5,7 +5,9 @@
  * Any node of any site can answer, from three sources: whether the configuration allows a failover at all,
  * whether the in-sync set (the nodes with every acknowledged write) has a node at another site, and whether
  * that site has recently said that it would take over (`readiness.ts`). The outcome is `survived` only if all
- * three agree. A missing report gives `unknown`.
+ * three agree. A missing report gives `unknown`. Two more things can spoil it: an instance reports a fault
+ * that would hinder the failover, or a site without the data may win the *ticket* (the right of one site to
+ * run its services) for another service.
  *
  * No failover depends on this, so a mistake here gives a wrong forecast and nothing worse.
  */
@@ -66,6 +68,7 @@ interface NotSurvived {
 export function siteLossOf(node: ServiceState, service: ServiceConfig, now: Instant): SiteLoss | undefined {
   if (!concernsSites(node.config, service)) return undefined
   const set = newestSet(node, service)
+  // A set lists its primary first. `awaitedIn` adds the nodes that are joining or leaving it.
   const site = siteOf(node, set?.nodes[0])
   return {
     site,
@@ -94,7 +97,9 @@ function outcomeOf(
   const outcomes = [outcomeAt(node, service, { site: first, lost }, now)].concat(
     more.map((site) => outcomeAt(node, service, { site, lost }, now)),
   )
-  // A site that could run any service of the ticket claims it, whether or not it starts this one.
+  // The forecast is that of the first site with the data that may claim the ticket. A site is passed over
+  // only if it is known not to take over and has no other reason to claim. It has one if other services share
+  // the ticket (`sharing`), or if this service is only stopped or waits for an operator.
   const sharing = othersOnTicket(config, service)
   const mayClaim = (each: Survived | NotSurvived) =>
     each.outcome !== outcome || sharing.length > 0 || each.cause === "stopped" || each.cause === "manual"
@@ -106,17 +111,25 @@ function outcomeOf(
   return { outcome, cause: "ticket-shared", reason }
 }
 
-/** An older voter keeps replicas from joining (SPEC RS27), so it is named first. */
+/**
+ * Explains why no other site is in sync. A voter of the ticket (a site or the witness) that runs a release
+ * too old to store sets keeps replicas of other sites from joining (SPEC RS27), so that cause is named first.
+ */
 function withoutData(node: ServiceState, service: ServiceConfig, lost: SiteId): NotSurvived {
   const older = silentVoters(node, service).find(({ reason }) => reason === "older")
   if (older !== undefined)
     return described(node, silenceOf(older), older.voter === witnessVoter ? undefined : older.voter)
   const sites = sitesWithNodes(node.config, service).filter((site) => site !== lost)
   const watch = node.siteWatches?.get(service.name)
+  // `site-watch.ts` records since when the set has had nodes of only one site.
   const since_ms = watch?.isSpread === false ? watch.since : undefined
   return { ...described(node, notInSync(node, service, sites), sites[0]), since_ms }
 }
 
+/**
+ * What `site` would do if the site `lost` failed, by its own report. This node computes that for its own
+ * site.
+ */
 function outcomeAt(
   node: ServiceState,
   service: ServiceConfig,
@@ -126,16 +139,18 @@ function outcomeAt(
   const { config, self } = node
   const reported =
     site === self.site ? readinessHere(node, service, now) : readinessAt(node, service, site, now)
-  // The site says itself why it would not take over.
+  // The site says itself why it would not take over. If this site only lacks news of the primary, the
+  // operator is pointed to the primary's site.
   if (reported?.kind === "unready")
     return described(node, reported, reported.cause === "primary-unheard" && site === self.site ? lost : site)
   const nodes = stillInSync(node, service, reported)
-  // The witness has voted for the ticket recently, so a successor must wait for that vote to expire.
+  // The witness is *awake* if it may have voted for the ticket recently. A successor must then wait for that
+  // vote to expire, which lengthens the takeover.
   const isAwake =
     (reported?.kind === "ready" && reported.isAwake) ||
     (lost === self.site && mayBeAwake(node, service.ticket, now))
   const time = siteTakeoverOf(node, service, now, isAwake)?.within
-  // Its report is missing or outdated.
+  // The site's report is missing, names no node that is still in sync, or no takeover time can be given.
   if (reported?.kind !== "ready" || nodes.length === 0 || time === undefined)
     return described(
       node,
@@ -155,7 +170,10 @@ function outcomeAt(
   }
 }
 
-/** The site may have reported before it knew the newest set. */
+/**
+ * The nodes that the site offers and that are still in sync. It may have reported before it knew the newest
+ * set.
+ */
 function stillInSync(
   node: ServiceState,
   service: ServiceConfig,
@@ -165,6 +183,7 @@ function stillInSync(
   return reported?.kind === "ready" ? reported.nodes.filter((id) => inSync.includes(id)) : []
 }
 
+/** Turns a cause into an outcome. A cause that is only a lack of news gives `unknown`. */
 function described(
   { config }: ServiceState,
   { cause, reason, nodes }: Unreadiness,

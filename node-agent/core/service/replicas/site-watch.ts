@@ -6,8 +6,12 @@
  *   primary must wait for it until a majority of the ticket's voters has stored that. Otherwise the other
  *   site could promote it without the latest writes (SPEC RS24).
  *
- * The primary's node raises both. A new primary does not know what the old one reported, so it reports once
- * whether the service is exposed. This file only observes: a mistake gives a wrong alert, and changes no
+ * The *in-sync set* lists the nodes that have every acknowledged write, the primary first. The *ticket* is
+ * the right of one site to run the service, and its voters are its sites and the witness. A service is meant
+ * to survive the loss of a site if it has the setting `other_sites`.
+ *
+ * The primary's node raises both alerts. A new primary does not know what the old one reported, so it reports
+ * once whether the service is exposed. This file only observes: a mistake gives a wrong alert, and changes no
  * decision.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -26,6 +30,7 @@ import { siteLossOf } from "./site-loss.ts"
 import type { SiteWatch } from "./state.ts"
 
 export interface Stall {
+  /** The names of the leaving nodes that hold up writes. */
   readonly nodes: readonly string[]
   readonly reason: string
   /** The witness could end the wait. */
@@ -41,6 +46,7 @@ export function stallOf(node: ServiceState, service: ServiceConfig): Stall | und
   const assignment = record && currentAssignment(record, view)
   if (assignment === undefined || assignment.revoked) return undefined
   const primary = reportedBy(view, service, assignment.owner)?.primary
+  // The replicas that keep up, by the primary's report. Without a report of this primary, none is known to.
   const confirming = primary?.epoch === assignment.epoch ? primary.confirming : []
   const nodes = leaving.filter((id) => !confirming.includes(id)).map((id) => namesOf(config, [id]))
   if (nodes.length === 0) return undefined
@@ -49,6 +55,7 @@ export function stallOf(node: ServiceState, service: ServiceConfig): Stall | und
   const voters = [...sites, ...(hasWitness ? ["the witness"] : [])]
   const who =
     voters.length === 2 ? `neither ${voters.join(" nor ")} has` : "too few voters of its ticket have"
+  // Voters whose confirmation would not count even if they were reachable, such as those of an older release.
   const silent = silentVoters(node, service)
   const reasons = silent.map((each) => silenceOf(each).reason)
   return {
@@ -67,7 +74,7 @@ export function watchSites(step: ServiceStep): void {
   for (const service of node.config.services) {
     if (service.replicas !== true) continue
     const before = node.siteWatches?.get(service.name)
-    // The service concerns only this site.
+    // The service concerns only this site. One that was watched before still is, so that its alerts end.
     if (before === undefined && service.otherSites === undefined && !needsTicket(node, service.ticket))
       continue
     const watch = {
@@ -97,17 +104,20 @@ function watchSpread(
 ): Pick<SiteWatch, "isSpread" | "since"> {
   const nodes = newestSet(node, service)?.nodes ?? []
   const isSpread = nodes.some((id) => siteOf(node, id) !== siteOf(node, nodes[0]))
-  // Another site may learn of the change much later, and its time would hide lost writes.
+  // Only the primary's site records the time. Another site may learn of the change much later, and its time
+  // would understate for how long writes have been reaching only one site.
   if (siteOf(node, nodes[0]) !== node.self.site) return { isSpread, since: undefined }
   return { isSpread, since: before === undefined || before.isSpread === isSpread ? before?.since : node.wall }
 }
 
+/** Raises the alert once a stall has lasted for `stalledAfter`, and ends it with the stall. */
 function watchStall(
   step: ServiceStep,
   service: ServiceConfig,
   before: SiteWatch | undefined,
 ): Pick<SiteWatch, "stalledAt" | "isStalled"> {
   const { node, now } = step
+  // Only the primary's node has an activation. A primary that is still starting waits for leaving nodes too.
   const phase = node.activations.get(service.name)?.phase
   const stall = phase === "starting" || phase === "running" ? stallOf(node, service) : undefined
   // Between two memberships the primary's state is unknown, and the wait may continue.
@@ -117,7 +127,8 @@ function watchStall(
   const wasStalled = before?.isStalled === true
   if (stall !== undefined && isStalled && !wasStalled)
     report(step, "service-stalled", service.name, stall.reason)
-  // Also when the primary stops: the witness may learn of the next start before it learns of this wait.
+  // The alert is also ended when the primary stops. The next primary's start cannot be relied on for that,
+  // because the witness, which gets these events, may learn of that start before it learns of this stall.
   if (wasStalled && !isStalled) report(step, "service-unstalled", service.name, "")
   return { stalledAt, isStalled }
 }
@@ -129,11 +140,14 @@ function watchExposure(
   before: SiteWatch | undefined,
 ): boolean | undefined {
   const { node, now } = step
+  // A service without `other_sites` starts as not exposed, so nothing is ever reported for it.
   const wasExposed = before === undefined && service.otherSites === undefined ? false : before?.isExposed
-  // This node is not the primary, so the alert is up to another one.
+  // This node is not the primary, so the alert is up to another one. What was last reported becomes unknown,
+  // except for a service that cannot have had the alert.
   if (node.activations.get(service.name)?.phase !== "running")
     return service.otherSites === undefined && wasExposed === false ? false : undefined
   const loss = service.otherSites && siteLossOf(node, service, now)
+  // An `unknown` forecast counts as exposed too.
   const reason = loss === undefined || loss.outcome === "survived" ? undefined : loss.reason
   if (reason !== undefined && wasExposed !== true) report(step, "service-exposed", service.name, reason)
   if (reason === undefined && wasExposed !== false) report(step, "service-covered", service.name, "")

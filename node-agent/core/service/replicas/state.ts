@@ -13,6 +13,8 @@
  * - A *position* is the epoch of the last primary that wrote to the data, and an offset such as an LSN.
  * - A *mark* (high-water mark) is a position that the primary and all nodes that it waited for had on disk.
  * - The *control process* is the part of the agent that runs the database's driver.
+ * - A *membership* is the group of nodes at this site that currently form a ring. Its nodes are the
+ *   *members*.
  */
 import type { Instant, NodeId, ServiceName, WallTime } from "../../../../protocol/units.ts"
 import type { ReplicaReport } from "../../replicated/messages.ts"
@@ -28,13 +30,15 @@ import { withEntry } from "../../step/step.ts"
 export interface Instance {
   /** The latest order to follow a primary, as text. Undefined if the control process has none. */
   readonly followed: string | undefined
-  /** The membership and the in-sync set for which the position was last requested. */
+  /**
+   * The membership, the mark and the in-sync set for which the position was last requested (`positions.ts`).
+   */
   readonly asked: string | undefined
-  /** The answer, until all members have it. */
+  /** The instance's answer to that request, until all members have it. */
   readonly position: ReplicaReport | undefined
   /** The epoch of the last primary that this agent has seen open. */
   readonly seenEpoch?: string | undefined
-  /** While another node is the primary. */
+  /** The check of this replica's data, while another node is the primary. */
   readonly inspection?: Inspection | undefined
   /** The result of the inspection, if the members should know it. */
   readonly finding?: InstanceNote | undefined
@@ -48,11 +52,14 @@ export interface Instance {
   readonly offset: number
   /** As primary: how each replica keeps up. */
   readonly lags: ReadonlyMap<NodeId, Lag>
-  /** As replica: the result of its latest attempt to follow. */
+  /** As replica: whether it could be promoted, judging by its latest attempt to follow the primary. */
   readonly standing: Promotability | undefined
   /** As primary: the replicas that confirm its writes in time. Undefined until its first report. */
   readonly confirming: readonly NodeId[] | undefined
-  /** As primary: those of them that have not connected yet. Undefined if there are none. */
+  /**
+   * As primary: those of `confirming` that have not connected yet, and still have time to. Undefined if there
+   * are none.
+   */
   readonly unconnected?: readonly NodeId[] | undefined
   /** As primary: when it last reported its progress. */
   readonly progressAt: Instant | undefined
@@ -60,8 +67,9 @@ export interface Instance {
   readonly behind: readonly (readonly [NodeId, number])[]
   /** As primary: the offset of the next high-water mark, and the time of the last. */
   readonly marking: { readonly pending: number; readonly madeAt: Instant | undefined } | undefined
+  /** What the driver last reported for the status, such as the timeline. */
   readonly details: InstanceDetails | undefined
-  /** Missing until the control process reports some. */
+  /** The driver's findings about the instance. Missing until the control process reports some. */
   readonly notes?: readonly InstanceNote[]
   /** As primary: the state of its preparation for a switchover. */
   readonly preparation: "none" | "ordered" | "done"
@@ -75,11 +83,13 @@ export interface Inspection {
   readonly epoch: string
   /** The highest mark when the replica started, or this primary became known. */
   readonly mark: HighWaterMark | undefined
-  /** Decides what may become of the data. Undefined until the first answer. */
+  /**
+   * The replica's position, which decides whether its data may be replaced. Undefined until the first answer.
+   */
   readonly position: Position | undefined
   /** The latest answer has not reached the mark. */
   readonly isBehind: boolean
-  /** Undefined while a request is open. */
+  /** When the instance last answered. Undefined while a request is open. */
   readonly answeredAt: Instant | undefined
 }
 
@@ -90,9 +100,12 @@ export interface SiteWatch {
   readonly since: WallTime | undefined
   /** As primary: since when writes wait for a node that cannot leave the set. */
   readonly stalledAt: Instant | undefined
-  /** As primary: the conditions that were reported to operators. */
+  /** As primary: operators were told that writes hang for that reason. */
   readonly isStalled: boolean
-  /** Undefined if unknown, because a previous primary may have reported either value. */
+  /**
+   * Operators were told that the service would not survive the loss of the primary's site. Undefined if
+   * unknown, because a previous primary may have reported either value.
+   */
   readonly isExposed: boolean | undefined
 }
 
@@ -128,18 +141,22 @@ export interface Waits {
   readonly nodes: readonly NodeId[]
   /** Those of `nodes` that do not replicate. The primary acknowledges nothing instead (SPEC RS40). */
   readonly detached: readonly NodeId[]
-  /** Replicas that have to be in sync before it acknowledges any write. */
+  /** How many more replicas have to be in sync before the primary acknowledges any write. */
   readonly missing: number
   /** The state of the in-sync set that was last reported to operators. */
   readonly company: Redundancy
   /** The control process has been given this order. */
   readonly isOrdered: boolean
-  /** What its data must reach to be promoted. */
+  /** The position that this node's data must reach when it is measured just before its promotion. */
   readonly needed?: Position | undefined
-  /** The primary's position before it was ordered to wait. */
+  /**
+   * The primary's position before it was ordered to wait. All `nodes` that replicate have it once the set is
+   * in effect.
+   */
   readonly position: Position
 }
 
+/** The state of an instance about which nothing is known yet. */
 export const idle: Instance = {
   followed: undefined,
   asked: undefined,
