@@ -3,19 +3,30 @@
  * (SPEC RS21.3, RS21.4). As in Booth, a ticket is a site's right to run certain services.
  *
  * A ticket fails over by itself only when its site dies. A site that is alive with a full disk, or whose only
- * in-sync node is in standby, would keep it while the database is down. So each site's coordinator reports
- * which of its nodes could be promoted (`abilityOf`), and the holder acts in three cases:
+ * in-sync node is in standby, would keep it while the database is down. (The *in-sync set* lists the nodes
+ * that have every acknowledged write. A site *has the data* if the newest set names one of its nodes.) So
+ * each site's coordinator reports which of its nodes could be promoted (`abilityOf`), and the holder lets the
+ * ticket go in four cases:
  *
  * - It is *unable*: no service of the ticket has a node here. It asks for a successor (`handover` is
- *   `sought`), and gives the ticket up (`left`) when a site with an in-sync node is ready, or is silent and
- *   may be.
- * - It has *stalled*: too few voters have told it their newest in-sync set, so it may not promote. It gives
- *   the ticket up and claims nothing for a while (`stoodBackAt`), so that a site with newer data can.
+ *   `sought`), and gives the ticket up (`left`) when a site with the data is ready, or is silent and may be.
+ * - It has *stalled*: too few of the ticket's voters have told it their newest set, so it may not promote. It
+ *   gives the ticket up and claims nothing for a while (`stoodBackAt`), so that a site with newer data can.
+ * - A failing state disk holds up an assignment, and another site could take over (`yieldsForDisk`).
  * - The data is elsewhere, on a first start or after an accepted loss. It moves the ticket there.
  *
+ * `left` means that the site neither renews nor claims the ticket. A site that does not hold the ticket can
+ * therefore be `left` too: it then keeps out of the way of a site that can use the ticket.
+ *
  * This is only policy. It grants no ticket and promotes no node. The next site still needs a majority of the
- * votes, must learn the newest in-sync set, and promotes only a node of that set (SPEC RS19). A mistake here
- * costs availability, never an acknowledged write.
+ * votes, must learn the newest set, and promotes only a node of that set (SPEC RS19). So a mistake here costs
+ * availability, and by itself loses no write. Going on without an in-sync node takes an operator's `service
+ * accept-loss`. This file only reports when that command may be given at another site (`reportsDataLost`).
+ *
+ * A `Candidacy`, or *situation*, is one service with its configuration, its replicated `record` and the
+ * current membership (`view`). A *position* says where a replica's data ends. From it, `dataOn` judges an
+ * in-sync node's data as `complete` or `lost` (it ends too early), and as `unknown` until the node has
+ * reported one.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -62,7 +73,11 @@ const answeredWithin = millis(5_000)
 /** Time in ms without claims, in which another site finds the ticket vacant at the witness and claims it. */
 const claimPause = millis(20_000)
 
-/** Coordinator: decides whether the site wants the ticket. Returns the site that should get it. */
+/**
+ * Coordinator: decides whether the site wants the ticket. Returns the site that should get it. The caller
+ * releases the ticket to that site only once none of its services is assigned or active here. Without a
+ * release, a ticket that is `left` expires.
+ */
 export function driveHandover(step: ServiceStep, state: TicketState): SiteId | undefined {
   const { node, now } = step
   const situations = situationsOn(node, state, now)
@@ -70,9 +85,10 @@ export function driveHandover(step: ServiceStep, state: TicketState): SiteId | u
   const isUnable = situations.length > 0 && situations.every((each) => cannotRun(node, state, each))
   const isStalled = isHolder && situations.length > 0 && situations.every((each) => hasStalled(node, each))
   const successor = isUnable ? successorOf(node, state, situations, isHolder ? "ready" : "able") : undefined
+  // A stalled holder cannot tell which site has newer data, so it simply names the first. If that site cannot
+  // use the ticket either, the same rules apply there.
   const next = successor ?? (isStalled ? otherSitesOf(node, state.ticket)[0] : undefined)
   const stoodBackAt = isStalled ? now : claimPausedSince(node, state, situations, now)
-  // The site may also stand back because its state disk is failing (`failing-disk.ts`).
   const isLeft = next !== undefined || stoodBackAt !== undefined || yieldsForDisk(node, state, now)
   const handover = isLeft ? "left" : isHolder && isUnable ? "sought" : undefined
   if (handover !== state.handover || stoodBackAt !== state.stoodBackAt)
@@ -90,13 +106,17 @@ function situationsOn(node: ServiceState, { ticket }: TicketState, now: Instant)
   const situations = services.flatMap((service) => candidacyOf(node, service.name, now) ?? [])
   // An operator has paused a service here, or has chosen this site's data. Neither is overruled.
   const keepsTicket = (each: Candidacy) => isPaused(node, each) || isLossAccepted(node, each.service)
+  // A service without a situation cannot be judged, because it has no record yet or there is no membership.
   return situations.length < services.length || situations.some(keepsTicket) ? [] : situations
 }
 
 /** Whether the service is deliberately not started at this site. */
 function isPaused(node: ServiceState, { service, record }: Candidacy): boolean {
   if (record.wanted === "stopped" || isInMaintenance(node.ordered, service.name)) return true
+  // In manual mode, the service starts only once an operator has asked for that (`summoned`).
   if (record.mode === "manual" && !record.summoned) return true
+  // It is stopped for a change of the configuration (`isHeld`), or its settings were edited and some site may
+  // still act on the old ones (`isTermsOpen`).
   return isHeld(node, service.name) || isTermsOpen(node, service)
 }
 
@@ -109,29 +129,42 @@ function cannotRun(node: ServiceState, state: TicketState, situation: Candidacy)
   const candidates = candidatesOf(node, situation)
   // Every node is excluded, or lacks acknowledged writes.
   if (candidates.length === 0) return true
+  // The replicas' positions decide only once the site knows the newest set: no site that may have a newer one
+  // is left to hear from (`unheardSites`). The wait for that is the subject of `hasStalled`.
   const isAsked = service.replicas === true && unheardSites(node, service).length === 0
-  // The data is not what the service waits for, or a candidate has shown that it is complete.
+  // A candidate is enough if the service has no replicas, if positions do not decide yet, or if its data is
+  // complete.
   if (!isAsked || candidates.some((id) => dataOn(node, situation, id) === "complete")) return false
   const awaited = awaitedPositions(node, situation)
-  // No candidate has shown its data. Its instance may be unable to start.
+  // No candidate has shown its data, and the coordinator still waits for positions (`awaited`). If that takes
+  // too long, the instances are taken to be unable to start.
   return awaited !== undefined && hasLasted(node, { ...awaited, wait: answeredWithin }, now)
 }
 
+/** Whether the service is assigned to a member, or such an assignment is on its way round the ring. */
 function isAssigned(record: ServiceRecord, view: View): boolean {
   return currentAssignment(record, view) !== undefined || view.assigning.has(record.service)
 }
 
 /**
- * A member cannot write its state file, so the site delivers no assignment and no in-sync set any more. If
- * that member is not the coordinator, it shows in the site's own vote, which is not renewed.
+ * Whether a member seems unable to write its state file. Assignments and in-sync sets are delivered only once
+ * all members have stored them, so the site could then neither start the service nor change its set.
  */
 function cannotStoreState(node: ServiceState, state: TicketState, { record, view, now }: Candidacy): boolean {
+  // The site's vote for itself is renewed on the ring too, and waits behind such a message. So if that vote
+  // has expired while other voters keep the ticket here, some member's disk is probably stuck. This is a sign
+  // and no proof, but a wrong guess costs only availability.
   const own = state.votes.get(node.self.site)
   if (own !== undefined && own.until <= now && holdsTicket(node, state, now)) return true
+  // Otherwise only this node's own disk is judged. Its failure matters once something has to be stored: an
+  // assignment, or a set that is ordered and not delivered yet (`settling`).
   if (node.durable.problem === undefined) return false
   return currentAssignment(record, view) === undefined || view.settling.has(record.service)
 }
 
+/**
+ * The members that could run the service, leaving their data aside: not in standby, in backoff, and so on.
+ */
 function ableNodes(node: ServiceState, situation: Candidacy): readonly NodeId[] {
   // A check that has no result yet is no reason to give a ticket away.
   return situation.service.nodes.filter((id) =>
@@ -148,8 +181,9 @@ function candidatesOf(node: ServiceState, situation: Candidacy): readonly NodeId
 }
 
 /**
- * The first site that has the data of all services and can use them. A silent site comes last: it may be
- * able, and may reach the witness.
+ * The first other site that has the data of all services with replicas, and can use them. Failing that, a
+ * silent site with the data: it may be able, and may reach the witness. If that site is in fact down, the
+ * ticket stays vacant, which stops nothing that this unable site could have run.
  */
 function successorOf(
   node: ServiceState,
@@ -158,7 +192,8 @@ function successorOf(
   needed: Needed,
 ): SiteId | undefined {
   const services = situations.map(({ service }) => service).filter(({ replicas }) => replicas === true)
-  // No service keeps in-sync replicas at other sites, and the data is here.
+  // No service keeps in-sync replicas at other sites (`otherSites`), and this site has the data or an
+  // operator's consent to go on without it. No other site could do better.
   if (!services.some((each) => each.otherSites !== undefined || lacksData(node, each))) return undefined
   const withData = otherSitesOf(node, state.ticket).filter((site) =>
     services.every((each) => newestSet(node, each) !== undefined && hasDataAt(node, each, site)),
@@ -191,13 +226,18 @@ function hasStalled(node: ServiceState, situation: Candidacy): boolean {
   const { service, record, view, now } = situation
   if (isAssigned(record, view)) return false
   if (service.replicas !== true)
+    // It has no node, or waits for a service that must run before it (`startsAfter`), such as the database.
     return ableNodes(node, situation).length === 0 || startsAfter(node, service, view, now) !== undefined
   const awaited = awaitedPositions(node, situation)
+  // While sites are unheard, `awaited` is the wait for them. It may last for `startedWithin`.
   if (awaited === undefined || !hasLasted(node, { ...awaited, wait: startedWithin }, now)) return false
   return unheardSites(node, service).length > 0
 }
 
-/** The pause ends early when another site is reachable again, or an operator accepts the loss. */
+/**
+ * When the pause in claims began, or undefined if it is over. It ends early when another site is reachable
+ * again, or when no reason for a handover is left (no `situations`), as after an accepted loss.
+ */
 function claimPausedSince(
   node: ServiceState,
   { stoodBackAt }: TicketState,
@@ -210,11 +250,17 @@ function claimPausedSince(
 }
 
 /**
- * Whether this holder tells the other sites that it will not continue with the newest set: no member has the
- * data, or an operator has stopped the service. An operator may then accept the loss there (SPEC RS17.3).
+ * Whether this holder tells the other sites that it will not continue with the newest set: no member has
+ * shown the data, or an operator has stopped the service. An operator may then accept the loss there (SPEC
+ * RS17.3).
+ *
+ * An in-sync node that is absent, or gives no position in time, counts as lost although its disk may be
+ * intact. Otherwise a dead instance would block that command for ever. The report itself discards nothing,
+ * and it is withdrawn when a member shows complete data and the service is wanted.
  */
 function reportsDataLost(node: ServiceState, situation: Candidacy): boolean {
   const { service, record, view, now } = situation
+  // The service has a primary, this site is not the holder, or an operator has chosen this site's data.
   if (isAssigned(record, view) || isWithoutTicket(node, service) || isLossAccepted(node, service))
     return false
   if (record.wanted === "stopped") return true
@@ -227,7 +273,10 @@ function reportsDataLost(node: ServiceState, situation: Candidacy): boolean {
   return newestSet(node, service)?.nodes.every((id) => !view.members.includes(id) || isLost(id)) === true
 }
 
-/** The eligibility of this site's nodes, which the coordinator reports to the other sites. */
+/**
+ * The eligibility of this site's nodes, which the coordinator reports to the other sites. The fields that end
+ * in `For` hold the number of the newest set, so that they say nothing about a later one.
+ */
 export function abilityOf(node: ServiceState, service: ServiceConfig, now: Instant): Ability | undefined {
   const situation = candidacyOf(node, service.name, now)
   if (situation === undefined) return undefined
@@ -240,12 +289,16 @@ export function abilityOf(node: ServiceState, service: ServiceConfig, now: Insta
   const isReady = able.some((id) => nodes.includes(id) && dataOn(node, situation, id) === "complete")
   return {
     able,
+    // Members whose agents are shutting down.
     departing: departing.length === 0 ? undefined : departing,
     isPaused: isPaused(node, situation) ? true : undefined,
+    // The site still holds the ticket (`gainedAt`) and wants to pass it on. Replicas elsewhere then measure
+    // their positions, so that their site can become ready.
     seeksFor: state?.handover !== undefined && state.gainedAt !== undefined ? number : undefined,
     readyFor: isReady ? number : undefined,
     lostFor: reportsDataLost(node, situation) ? number : undefined,
     acceptedFor: isLossAccepted(node, service) ? number : undefined,
+    // Which members follow the other site's primary with data that could be promoted, and which do not.
     standings: standingsHere(node, service, primaryElsewhere(node, service)?.epoch ?? ""),
   }
 }
@@ -270,6 +323,7 @@ export function whyLeftToSilentSite(
     return undefined
   if (state.stoodBackAt !== undefined)
     return { code: "newer-data-possible", sites: otherSitesOf(node, state.ticket) }
+  // A member that has not reported its phase counts as starting. That only puts off a message to operators.
   const isStarting = situation.view.members.some(
     (id) => situation.view.phases.get(id)?.get(service.name)?.phase !== "stopped",
   )
@@ -283,11 +337,14 @@ export function moveToData(step: ServiceStep): void {
     if (replicas !== true || !needsTicket(node, ticket)) continue
     const situation = candidacyOf(node, name, now)
     const to = situation && (siteAfterLoss(node, situation) ?? siteOfFirstStart(node, situation))
+    // No move is ordered yet, no service of the ticket is in maintenance, and the move would not take down a
+    // service that the other site cannot run (`lostByMove`).
     const isDue =
       to !== undefined &&
       orderedMove(node, ticket) === undefined &&
       (maintenanceObstacle(node, ticket) ?? lostByMove(node, ticket, to, now)) === undefined
     const act = `move-to-data:${name}`
+    // `beginAct` is false while this command is pending, so it is ordered only once.
     if (isDue && beginAct(node, act)) orderOwnCommand(step, { kind: "ticket-move", ticket, to })
     if (!isDue && node.view?.underWay.has(act)) endAct(node, act)
   }
@@ -304,6 +361,7 @@ function siteOfFirstStart(node: ServiceState, situation: Candidacy): SiteId | un
   const { service, now } = situation
   // The service has run before, or another site decides.
   if (newestSet(node, service) !== undefined || isWithoutTicket(node, service)) return undefined
+  // The sites with the furthest data. There are none until all nodes of the service have given a position.
   const sites = firstSites(node, situation)
   // This site's own data will do, or nothing is to start.
   if (sites.includes(node.self.site) || isPaused(node, situation)) return undefined
