@@ -13,8 +13,12 @@
  *
  * If both the data and a mark lie beyond the fork, the primary lacks acknowledged writes. The data is then
  * *held*: it is left untouched until an operator decides, and an alert is raised. Otherwise it may be
- * replaced, but the whole old copy is kept unless the primary is known to have every acknowledged write. So
- * doubt costs disk space, not data.
+ * replaced, but the whole old copy is kept unless the primary is known to have all that the marks prove of
+ * this data. Marks trail the writes by about a second, so even then the driver first saves the writes that
+ * only this replica has. Doubt therefore costs disk space, not data.
+ *
+ * The verdict is used only for a replica outside the *in-sync set*, the nodes that have every acknowledged
+ * write. `instance.ts` permits no replacement on the others.
  *
  * A replica that is below the mark of the moment when it started reports that, and is kept out of the in-sync
  * set until it has caught up.
@@ -56,8 +60,10 @@ export function inspect(
   const current = isNew
     ? { epoch, mark: markUpTo(node, service, epoch), position: undefined, isBehind: false, answeredAt: now }
     : before
-  // A request is still open, or there is no mark to compare with. A needless request would disconnect DRBD.
+  // A request is still open, or there is no mark to compare with. Needless requests are avoided, because a
+  // DRBD replica disconnects in order to answer.
   if (current.answeredAt === undefined || !node.highWater.has(service.name)) return current
+  // The question is repeated only while the replica is catching up, or an operator may remove its held data.
   const mayChange = current.isBehind || inspectionResult(node, service, current).kind === "held"
   const isDue = mayChange && elapsed(current.answeredAt, now) >= positionInterval
   // The last answer is still good.
@@ -70,7 +76,10 @@ export function inspect(
 /** The label of a position request, which the answer echoes. It differs from the number of every set. */
 export const questionFor = (epoch: string): string => `follow:${epoch}`
 
-/** The instance also reports unasked, after each start. Its data may have been exchanged by then. */
+/**
+ * Takes in a position. The instance also reports one unasked, after each start. Its data may have been
+ * exchanged by then, so it must reach the mark of that moment.
+ */
 export function withPosition(
   node: ServiceState,
   service: ServiceConfig,
@@ -80,6 +89,7 @@ export function withPosition(
 ): Inspection {
   const isAsked = before.answeredAt === undefined
   const mark = isAsked ? before.mark : markUpTo(node, service, before.epoch)
+  // `reaches` is also false for data that is known to be another database.
   const isBehind = mark !== undefined && !reaches(position, mark)
   // While a replaceable replica catches up, the verdict keeps resting on its earlier position. Otherwise a
   // rewind in progress would change the order that it is carrying out.
@@ -87,6 +97,7 @@ export function withPosition(
   return { ...before, mark, position: isSettled ? before.position : position, isBehind, answeredAt: now }
 }
 
+/** The highest mark, unless a later primary made it. Following this primary could never reach such a mark. */
 function markUpTo(node: ServiceState, service: ServiceConfig, epoch: string): HighWaterMark | undefined {
   const mark = highestMark(node, service)
   return mark && compareActivations(mark.epoch, epoch) <= 0 ? mark : undefined
@@ -109,22 +120,26 @@ export function inspectionResult(
 ): InspectionResult {
   const { epoch, position } = inspection
   const set = newestSet(node, service)
+  // The last mark that names this replica, and the highest of all when the inspection began.
   const known = [ownMark(node, service), inspection.mark].filter((bound) => bound !== undefined)
-  // No mark is known, so nothing can be proved either way.
+  // No mark is known, so nothing can be proved either way. Keeping the whole copy loses nothing.
   if (known.length === 0) return { kind: "replaceable", keep: "all" }
-  // The position or the fork is still unknown. The set gets the fork when its `floor` gets the primary's
-  // epoch.
+  // The position or the primary's fork is still unknown. The set lists that fork from the moment when its
+  // `floor`, a position that all its nodes have reached, has the primary's epoch.
   if (position === undefined || set?.floor.epoch !== epoch) return { kind: "pending" }
-  // The data came from this very primary.
+  // The data came from this very primary, so no promotion since can have cut off any of it.
   if (position.epoch === epoch) return { kind: "replaceable", keep: "diverged-writes" }
+  // A mark of a later epoch than the data's is about writes that this replica never received.
   const marks = known.filter((bound) => compareActivations(bound.epoch, position.epoch) <= 0)
-  // Undefined after an accepted loss, which empties the list of forks and so ends a hold.
+  // Undefined if the set no longer lists it: only the last three are kept, and an accepted loss empties the
+  // list. That ends a hold, but the whole copy is then kept.
   const fork = forkOf(set, position.epoch)
   const isCutOff = (bound: Position) => fork !== undefined && comparePositions(bound, fork) > 0
-  // The primary has its own marks, even if this data is of a higher epoch.
+  // A mark that the current primary made is never missing there, even if this data is of a higher epoch.
   const mark = marks.find((bound) => bound.epoch !== epoch && isCutOff(bound) && isCutOff(position))
   if (mark !== undefined) return { kind: "held", mark }
-  // No mark is cut off. That proves something only if both a fork and a mark of the data's epoch are known.
+  // The primary lacks nothing of this data that a mark covers. That proves something only if both a fork and
+  // a mark of the data's own epoch are known.
   const isComplete = fork?.epoch === position.epoch && marks.some((bound) => bound.epoch === fork.epoch)
   return { kind: "replaceable", keep: isComplete ? "diverged-writes" : "all" }
 }
@@ -143,7 +158,9 @@ export function noteAfter(
   const wasHeld = before?.topic === writesMissing
   // A hold lasts until the data is found replaceable, or the node is in sync and no longer inspected.
   if (wasHeld && verdict?.kind !== "replaceable" && (verdict !== undefined || !isInSync)) return before
-  // The alert may be from before a restart of the agent, during which an operator removed the data.
+  // The alert ends with the hold. A restart of the agent forgets a hold but not its alert, and an operator
+  // may have removed the data meanwhile. So it also ends when a replica whose own mark was cut off has caught
+  // up.
   const hasCaughtUp = before !== undefined && inspection?.isBehind === false
   if (wasHeld || (hasCaughtUp && isOwnMarkLost(node, service)))
     report(step, "writes-settled", name, service.name)

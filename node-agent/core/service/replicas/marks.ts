@@ -1,10 +1,11 @@
 /**
  * Makes *high-water marks*, and decides which of them apply to the data (SPEC RS36).
  *
- * If an in-sync node is restored from a snapshot, the in-sync set still lists it, and promoting it would lose
- * writes unnoticed. So about once a second the primary announces a mark: a position (its epoch and an offset)
- * that it and every node that it waits for have on disk. Members, other sites and the witness remember the
- * highest one, and `data-checks.ts` refuses to promote data that ends before it.
+ * The *in-sync set* lists the nodes that have every acknowledged write. If one of them is restored from a
+ * snapshot, the set still lists it, and promoting it would lose writes unnoticed. So about once a second the
+ * primary announces a mark: a position (its epoch and an offset) that it and every node that it waits for
+ * have on disk. Members, other sites and the witness remember the highest one, and `data-checks.ts` refuses
+ * to promote data that ends before it.
  *
  * No commit waits for a mark. One that is late or lost only leaves the bound lower, so it refuses no good
  * data. A mark that is too high would, so it never exceeds what the slowest of those nodes has confirmed.
@@ -34,20 +35,25 @@ import type { Instance } from "./state.ts"
 export function highestMark(node: ServiceState, service: ServiceConfig): KnownMark | undefined {
   const mark = node.highWater.get(service.name)?.highest
   const set = newestSet(node, service)
-  // There is no mark, or no set that ties it to the data that the service has now.
+  // There is no mark, or no set that ties it to the data that the service has now. A set has *lapsed* if the
+  // service was removed or given other data directories. All nodes are then compared before one is promoted.
   if (mark === undefined || set === undefined || hasLapsed(node, service, set)) return undefined
   if (set.history !== undefined) return mark.history >= set.history ? mark : undefined
-  // An older agent ordered the set, so it has no history and the epochs decide. A node with a later mark
-  // would have brought a later set as well, so only the witness's later marks count (SPEC RS36.5).
+  // An older agent ordered the set, so it has no history and the epochs decide. The set's `floor` has the
+  // epoch of its primary, and is empty before the first write and after an accepted loss, when no mark
+  // applies. A mark of that epoch applies, and an earlier one does not. A node with a valid later mark would
+  // have brought a later set as well, so of the later marks only the witness's count (SPEC RS36.5).
   const order = compareActivations(mark.epoch, set.floor.epoch)
   return !isEmpty(set.floor) && (order === 0 || (order > 0 && mark.source === "witness")) ? mark : undefined
 }
 
 /**
  * The last mark that this node's own replica had reached. It survives restarts, and the marks of a primary
- * that does not wait for this node. If its `history` is not the set's, an operator has given it up since. A
- * mark made under a forced quorum that was later undone is left out, because no primary of the other side can
- * have it (SPEC FQ8.3).
+ * that does not wait for this node. It is returned whatever its `history`, because it never bars a promotion:
+ * `inspection.ts` uses it to decide what to keep of this replica's data.
+ *
+ * A mark made under a forced quorum that was later undone (`undoneHistories`) is left out, because no primary
+ * of the other side can have it (SPEC FQ8.3). It counts again if the newest set continues that history.
  */
 export function ownMark(node: ServiceState, service: ServiceConfig): HighWaterMark | undefined {
   const own = node.highWater.get(service.name)?.own
@@ -72,7 +78,9 @@ const markInterval = 1_000
 
 /**
  * Called with each progress report of the primary. Announces a mark if one is due, and returns the offset
- * that is to become the next one. `markable` is the highest offset that the driver allows as a mark.
+ * that is to become the next one (`pending`) and the time of the last. `waits` is the set that the primary
+ * was told to wait for. `markable` is the highest offset that the driver allows as a mark, such as the end of
+ * a WAL record. `identity` tells one database from another.
  */
 export function makeMark(
   step: ServiceStep,
@@ -82,12 +90,14 @@ export function makeMark(
 ): Instance["marking"] {
   const { node, now } = step
   const { phase, epoch, right } = node.activations.get(service) ?? {}
+  // The instance runs as the primary of that set, and its time-limited right to do so has not expired.
   const isOpen = phase === "running" && epoch === waits?.epoch && right !== undefined && right.deadline > now
   // The driver makes no marks, or an older agent ordered the set.
   if (markable === undefined || waits?.history === undefined) return undefined
   // Only a primary that may acknowledge writes right now makes marks, and it needs a ring to send them on.
   if (!isOpen || node.membership.kind !== "operational") return marking
   const { nodes, history } = waits
+  // What all awaited nodes have on disk. One that is not connected counts as 0, and so prevents a mark.
   const reached = Math.min(
     offset,
     ...nodes.map((id) =>
@@ -108,8 +118,9 @@ export function makeMark(
 }
 
 /**
- * Above every history that this node knows. The wall clock puts it above the others too. It is rounded,
- * because a planned set must not change while it is being stored at the witness.
+ * A history above every one that this node knows. It is at least the Unix time, which puts it above unknown
+ * ones too, unless a clock was set back (`historyOfOpen` repairs that). Undefined while a member is too old
+ * for marks.
  */
 export function newHistory(node: ServiceState, service: ServiceConfig): InSyncSet["history"] {
   if (ringVersion(node) < sharesMarks) return undefined
@@ -117,6 +128,7 @@ export function newHistory(node: ServiceState, service: ServiceConfig): InSyncSe
   return Math.max(historyByClock(node), ...known.map((history = 0) => history + 1))
 }
 
+/** Unix time, rounded down to 10 s, because a planned set must not change while the witness stores it. */
 export function historyByClock({ wall }: ServiceState): number {
   return Math.floor(wall / 10_000) * 10
 }
