@@ -6,10 +6,13 @@
  * notes to the members in the ring's total order, one topic at a time, and the coordinator adds the worst
  * note of each node to its heartbeats to the other sites.
  *
- * No quorum, ticket or assignment rests on a note, and none makes a node eligible for promotion. The
- * coordinator reads a few (`hasNote`): to keep a replica that lacks writes out of the in-sync set, and to
- * decide how long a failover waits for an instance that is starting. A promotion checks the data itself,
- * whatever the notes say.
+ * No quorum or ticket rests on a note, and none makes a node eligible for promotion. The coordinator reads a
+ * few (`hasNote`): to keep a replica that lacks writes out of the in-sync set (the nodes that may be
+ * promoted), and to decide how long a failover waits for an instance that is starting. A lost or stale note
+ * is safe, because a promotion checks the data itself, whatever the notes say.
+ *
+ * A note's `effect` is, from harmless to worst: `info`, `fault` (the cluster is degraded), `slow-failover` or
+ * `no-failover` (to this instance), and `unsafe` (a failover away from this primary could lose writes).
  */
 import { isSameData } from "../../../../protocol/canonical.ts"
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -61,12 +64,14 @@ export function sendNotes(step: ServiceStep, service: ServiceName): void {
   const changed = [...own, ...known].find(
     ({ topic }) => !isSameData(noteIn(own, topic), noteIn(known, topic)),
   )
+  // The members are up to date, or there is no ring to send on.
   if (changed === undefined || node.membership.kind !== "operational") return
   // An older member could not read it, or the previous note is still on its way.
   if (ringVersion(node) < sharesInstanceNotes || !beginAct(node, `note:${service}`)) return
   order(step, { kind: "note", service, topic: changed.topic, note: noteIn(own, changed.topic) })
 }
 
+/** The driver's notes, and the agent's own `finding` about the replica's data (`inspection.ts`). */
 function ownNotes({ replicas }: ServiceState, service: ServiceName): readonly InstanceNote[] {
   const { notes = [], finding } = replicas.get(service) ?? {}
   return finding === undefined ? notes : [finding, ...notes]
@@ -76,6 +81,7 @@ export function hasNote(node: ServiceState, { name }: ServiceConfig, id: NodeId,
   return notesOn(node, name, id).some((each) => each.topic === topic)
 }
 
+/** Replaces the sender's note on this topic. A message without a note withdraws it. */
 export function onNoteDelivered(
   node: ServiceState,
   origin: NodeId,
@@ -122,6 +128,8 @@ export function notesOn(node: ServiceState, service: ServiceName, id: NodeId): r
     const here = id === node.self.id ? ownNotes(node, service) : node.view?.notes?.get(service)?.get(id)
     return here?.toSorted(worstFirst) ?? []
   }
+  // Notes of a silent site may be outdated, and are left out. Heartbeats carry no `fix`, so the operator is
+  // sent to the node that has it.
   return ((isHeard(node, site) && node.sites.get(site)?.notes) || [])
     .filter((each) => each.service === service && each.node === id)
     .map(({ topic, effect, text }) => ({
@@ -140,8 +148,9 @@ export interface Hindrance {
 }
 
 /**
- * Why a failover from `primary` would not work as promised. Any of the `successors` may be chosen, because
- * the most advanced data decides (SPEC RS7).
+ * For the forecast only: why a failover from `primary` would not work as promised. Any of the `successors`
+ * may be chosen, because the most advanced data decides (SPEC RS7). So a problem on some of them makes the
+ * outcome `unknown`.
  */
 export function failoverHindrance(
   node: ServiceState,

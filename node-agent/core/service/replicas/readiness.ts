@@ -32,7 +32,14 @@ import { type ExcludedNode, type Exclusion, excludedText } from "../coordinator/
 import { reasonNotToStart } from "../coordinator/sequence.ts"
 import type { ServiceState } from "../state.ts"
 
-/** Undefined while the service never had a primary. */
+/**
+ * `primary` at the primary's own site, and otherwise `ready` or `unready`. Undefined while the service never
+ * had a primary.
+ *
+ * `isAwake` says that the witness may have a vote outstanding for the ticket's holder. A successor would have
+ * to wait for that vote to expire, so the failover would take longer. The primary's site works it out, and a
+ * ready site repeats it.
+ */
 export function readinessHere(
   node: ServiceState,
   service: ServiceConfig,
@@ -53,6 +60,7 @@ export function readinessHere(
     const reason = `${site} has no contact with a primary at ${lost}, which may have continued without ${namesOf(node.config, here)}`
     return { kind: "unready", cause: "primary-unheard", reason }
   }
+  // The in-sync nodes that could not run the service, for example because they are in standby.
   const excluded = here.flatMap((id) => {
     const exclusion = obstacleOn(node, service, id, now)
     return exclusion === undefined ? [] : [{ id, node: nameOf(node, id), ...exclusion }]
@@ -101,6 +109,7 @@ export function heldBack(node: ServiceState, service: ServiceConfig, now: Instan
   const { site } = node.self
   const record = node.ordered.services.find((each) => each.service === service.name)
   if (!hasQuorum(node, now)) return { cause: "no-quorum", reason: `${site} has no quorum` }
+  // A move of the ticket is also a reason not to start, but a passing one, so it is ignored here.
   const code = record && reasonNotToStart(node, service, record)?.code
   if (code === "maintenance") return { cause: "maintenance", reason: `it is in maintenance at ${site}` }
   if (code === "stopped-by-operator") return { cause: "stopped", reason: `an operator stopped it at ${site}` }
@@ -108,6 +117,7 @@ export function heldBack(node: ServiceState, service: ServiceConfig, now: Instan
     return { cause: "manual", reason: `an operator has to start it at ${site} (mode manual)` }
   if (code === "configuration-spreading" || !haveSameConfiguration(node))
     return { cause: "configuration-differs", reason: `not all nodes have the configuration of ${site}` }
+  // An assignment waits until all members have stored it, so one unwritable state file holds up the site.
   return cannotStore(unableToStore(node))
 }
 
@@ -124,6 +134,8 @@ function obstacleOn(
 ): Exclusion | undefined {
   const candidacy = candidacyOf(node, service.name, now)
   if (candidacy === undefined) return { code: "offline" }
+  // `withExpectedObstacles` treats a start as failed already if the node's precheck is sure that it would
+  // fail.
   return obstacleBesideData(node, { ...candidacy, view: withExpectedObstacles(candidacy.view) }, id)
 }
 
@@ -137,9 +149,14 @@ function noEligibleNode(
   return inStandby.length > 0 ? { cause: "standby", reason, nodes: inStandby } : { cause: "unable", reason }
 }
 
-/** Why the voters that remain would not give this site the ticket and confirm its in-sync set (SPEC RS19). */
+/**
+ * Why the voters that remain would not give this site the ticket and confirm its in-sync set (SPEC RS19). The
+ * voters are the ticket's sites, and the witness if that makes their number odd.
+ */
 function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId): Unreadiness | undefined {
   const { config, self, sites, view } = node
+  // Voters that could not name the newest set even if they were reached: they are too old, or have none
+  // stored.
   const silent = silentVoters(node, service)
   const troubleOf = (voter: string): Unreadiness | undefined => {
     const found = silent.find((each) => each.voter === voter)
@@ -151,6 +168,9 @@ function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId):
       return troubleOf(site) ?? cannotStore(unableToStoreAt(node, site))
     return { cause: "site-unheard", reason: `${self.site} cannot reach ${site}, whose vote would be needed` }
   }
+  // A path to the witness may lead through the lost site (`outage`). `away` says why the witness would not
+  // vote. `doubt` is weaker: no member is known to reach it on a path that survives. Both count against its
+  // vote.
   const outage = outageOfSites(node, [lost])
   const away = witnessTrouble(node, view?.members ?? [], outage)
   const doubt = witnessDoubt(node, view?.members ?? [], outage)
@@ -164,6 +184,8 @@ function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId):
   const voting = left.filter((site) => ofSite(site) === undefined)
   // Enough voters are fine. Otherwise the first one with a problem is named.
   if (winsTicket(config, service.ticket, voting, ofWitness === undefined)) return undefined
+  // If none has a problem and the vote is still lost, the ticket has only two voters. That gives no reason
+  // here, but `site-loss.ts` reports such a configuration as not surviving before it looks at this result.
   return left.map(ofSite).find(Boolean) ?? (isWitnessVoter(config, service.ticket) ? ofWitness : undefined)
 }
 

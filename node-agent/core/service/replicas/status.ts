@@ -5,11 +5,13 @@
  *
  * Nothing is promoted or replaced because of this. But operators choose from it which data to keep, so it
  * must not claim more than is known. It shows no node as in sync if the set is about another data directory,
- * if a forced quorum may have missed a newer set, or if both sides of a forced quorum may have taken writes.
+ * if a forced quorum may have missed a newer set, or if a mark shows that writes were taken under a forced
+ * quorum that has since been undone.
  *
- * A *mark* (high-water mark) is a position that all in-sync nodes are known to have had on disk. Data that
- * ends before it was rolled back. The mark's `history` rises whenever an operator accepts a loss. The field
- * names below are those of the JSON output.
+ * A *position* is the epoch of the last primary that wrote, and an offset. A *mark* (high-water mark) is a
+ * position that all in-sync nodes are known to have had on disk. Data that ends before it was rolled back.
+ * Sets and marks carry a `history`, which rises whenever the data may go back on purpose, as when an operator
+ * accepts a loss. The field names below are those of the JSON output.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -98,9 +100,13 @@ export function replicationStatus(
   now: Instant,
 ): ReplicationStatus {
   const newest = newestSet(node, service)
+  // A set that was made for other data directories says nothing about the present data.
   const set = isOfOtherData(node, service, newest) ? undefined : newest
   const missing = set === undefined ? 0 : missingReplicas(service, set)
+  // The primary is otherwise ready for writes (`isOpen`), but the configuration demands more in-sync
+  // replicas.
   const isWaiting = missing > 0 && primaryHere(node, service, record)?.isOpen === true
+  // Only the ticket's holder promotes, so only the holder waits for sites that may know a newer set.
   const awaited = isWithoutTicket(node, service) ? [] : unheardSites(node, service)
   const marks = markStatus(node, service, record)
   const replicas = replicasOf(node, service, record, set)
@@ -118,11 +124,15 @@ export function replicationStatus(
   }
 }
 
-/** After an undone force there are two histories. Neither has all writes, and neither was rolled back. */
+/**
+ * After an undone force there are two histories. Neither has all writes, and neither was rolled back. So no
+ * node is shown as in sync, and the only flaw that is still true is that of having no data at all.
+ */
 function afterFork({ flaw, ...replica }: ReplicaStatus): ReplicaStatus {
   return { ...replica, in_sync: false, ...(flaw === "no-data" && { flaw }) }
 }
 
+/** The forecast for the loss of a site, while there are two histories and no primary. */
 function undecided({ site, synchronous }: SiteLoss): SiteLoss {
   const reason = "an operator has to choose the data to keep"
   return {
@@ -143,9 +153,12 @@ function markStatus(
 ): Pick<ReplicationStatus, "acknowledged" | "rollback_undetected" | "forked_on"> {
   const mark = highestMark(node, service)
   if (service.nodes.some((id) => roleOf(node, service, record, id) === "primary")) {
+    // A member is too old to pass marks on.
     if (ringVersion(node) < sharesMarks) return { rollback_undetected: "older-agents" }
+    // The set's `floor` has the epoch of the current primary. A mark of that epoch shows that it makes marks.
     return mark?.epoch === newestSet(node, service)?.floor.epoch ? {} : { rollback_undetected: "no-marks" }
   }
+  // No figure is better than one that may be too low.
   if (mark === undefined || isSetInDoubt(node, service, record)) return {}
   const [primary] = mark.nodes
   const isForked = isOfUndoneForce(mark, newestSet(node, service))
@@ -166,6 +179,7 @@ function markStatus(
  */
 function isOfUndoneForce(mark: HighWaterMark, set: InSyncSet | undefined): boolean {
   if (set?.history === undefined || mark.history <= set.history) return false
+  // The quorum epoch is the second part of a mark's epoch, and the third from the end of a set's number.
   return Number(mark.epoch.split(".")[1]) - Number(set.number.split(".").at(-3)) >= epochLeap / 2
 }
 
@@ -174,6 +188,7 @@ function isSetInDoubt(node: ServiceState, service: ServiceConfig, record: Servic
   return node.view !== undefined && needsAcceptedLoss(node, { service, record, view: node.view })
 }
 
+/** Where the data of a waiting replica ends, and why it is refused. Empty unless it has given a position. */
 function dataOf(
   node: ServiceState,
   service: ServiceConfig,
@@ -184,6 +199,7 @@ function dataOf(
   const position = situation && positionOf(node, situation, id)
   if (!situation || !position || roleOf(node, service, record, id) !== "waiting") return {}
   if (isEmpty(position)) return { flaw: "no-data" }
+  // `lost`: the node is listed as in sync, but its position fails the checks for a promotion.
   const isLost = dataOn(node, situation, id) === "lost" && !isSetInDoubt(node, service, record)
   const flaw = isLost ? flawOf(node, service, position)?.code : undefined
   return { position: positionText(node, service, position), ...(flaw && { flaw }) }
@@ -201,9 +217,12 @@ function hasTooFewSetReports(
   const areHeard = awaited.every(
     (site) => node.sites.get(site)?.reported === true && node.sites.get(site)?.silent === false,
   )
+  // `silentVoters` are those that cannot name a set, whether or not they are reachable. One that is merely
+  // too old is left out, because it has lost nothing.
   const forgetful = silentVoters(node, service).filter(({ reason }) => reason !== "older")
   return (
     areHeard &&
+    // The voters are asked only about a set that was made under them.
     isAtVoters(node, newestSet(node, service)) &&
     forgetful.length >= ticketMajority(node.config, service.ticket)
   )
@@ -242,6 +261,7 @@ function detailsOf(
   const { timeline, diverged } = reportedBy(view, service, id)?.details ?? {}
   const primary = assignment && reportedBy(view, service, assignment.owner)?.primary
   const isFollowing = primary?.epoch === assignment?.epoch && primary !== undefined && follows(primary, id)
+  // The primary lists only the replicas that lag, so a follower that is not listed is up to date.
   const lags = primary?.behind
   const behind = lags?.find(([member]) => member === id)?.[1] ?? (lags && isFollowing ? 0 : undefined)
   return {
@@ -260,16 +280,22 @@ function roleOf(
   if (!isHeard(node, id)) return "away"
   const primary = primaryElsewhere(node, service) ?? primaryHere(node, service, record)
   const reported = node.sites.get(siteOf(node, primary?.node) ?? node.self.site)?.replicas.get(service.name)
+  // `isPrimaryGone`: the primary's site has named none in its latest report.
   if (primary === undefined || reported?.isPrimaryGone === true) return "waiting"
   if (id === primary.node) return primary.isOpen ? "primary" : "opening"
   // A replica stops receiving to give its position, whatever a silent site reported last.
   const { view } = node
+  // The primary is out of reach, and this replica has given its position, for which it stops receiving. So it
+  // does not follow, whatever the primary's site reported last.
   if (view && !isHeard(node, primary.node) && positionOf(node, { service, record, view }, id))
     return "waiting"
   return follows(primary, id) ? "following" : "waiting"
 }
 
-/** A new primary gives every replica time to connect, also one whose data has diverged. */
+/**
+ * A new primary counts every replica as `confirming` while it gives it time to connect, also one whose data
+ * has diverged. So a replica is shown as following only once it is connected too.
+ */
 function follows(
   { confirming, unconnected }: Pick<PrimaryReport, "confirming" | "unconnected">,
   id: NodeId,
@@ -277,6 +303,7 @@ function follows(
   return confirming.includes(id) && unconnected?.includes(id) !== true
 }
 
+/** Whether the node is a member here, or by the last heartbeat of another site that has not fallen silent. */
 function isHeard({ config, self, sites, view }: ServiceState, id: NodeId): boolean {
   const site = siteOf({ config }, id) ?? self.site
   const { silent = false, members = view?.members ?? [] } = sites.get(site) ?? {}
