@@ -124,15 +124,6 @@ test("[RS11] with `alone = wait`, a primary without replicas takes no writes unt
   expect(world.violations).toEqual([])
 })
 
-test("a primary that begins with in-sync replicas says so, because its predecessor's event may be lost", () => {
-  const world = inSyncWorld(replicated(configOf("1x3")))
-  const before = world.log.length
-  world.powerOff(1)
-  expect(world.runUntil(() => world.active(ledger).some((id) => id !== 1), 10_000)).toBe(true)
-  const reported = world.log.slice(before).filter(({ event }) => /^service-(alone|in-sync)$/.test(event))
-  expect(reported.map(({ event }) => event)).toEqual(["service-in-sync"])
-})
-
 test("[RS14] a move goes to its target, also if another replica receives the last writes earlier", () => {
   const world = inSyncWorld(configOf("1x3"))
   const carryOut = world.replicas.carryOut.bind(world.replicas)

@@ -67,6 +67,18 @@ describe("bound", () => {
     expect(to(node, 5000 + ttl - 0.1)).toBe("south")
   })
 
+  test("[LC5] a renewal under a shorter TTL ends before the vote that it renews would have", () => {
+    const node = bound("south")
+    const shorter = nodeInView(
+      { ...config, timings: { ...config.timings, mandateTtl: millis(2_000) } },
+      [1, 2],
+    )
+    shorter.tickets = node.tickets
+    afterVote(stepAt(shorter, 1100), from(2), pledge("south", 1, 1))
+    expect(to(shorter, 1100 + ttl / 2 - 0.1)).toBe("south")
+    expect(to(shorter, 1100 + ttl / 2 + 0.1)).toBeUndefined()
+  })
+
   test("[M4] a vote for another site while bound is not sent by its origin, should it ever be ordered", () => {
     const node = bound("south")
     afterVote(stepAt(node, 2000), from(1), pledge("north", 2, 2))
