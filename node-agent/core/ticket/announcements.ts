@@ -15,7 +15,8 @@
  *   (`service/commands.ts`). If time runs out, the operator is told that the command may still take effect.
  *
  * A ticket is the right of one site to run some services, as in Booth, and epochs number its claims like
- * Raft's terms. Names that are sent: `pledge` is a site's vote, `mandate` a ticket, and `word` a set report.
+ * Raft's terms. Names that are sent: `pledge` is a site's vote, `mandate` a ticket, and `word` a set report,
+ * in which a voter names the newest list of in-sync replicas that it has stored.
  */
 
 import { epoch } from "../../../protocol/units.ts"
@@ -36,7 +37,12 @@ import { isAtVoters, replicatedOn, storedSet } from "./set-voters.ts"
 import type { TicketsStep } from "./state.ts"
 import { countVote } from "./votes.ts"
 
-/** Makes the announcement once the memo has the state that it depends on, or at once if no memo is needed. */
+/**
+ * Makes the announcement once the memo has the state that it depends on, or at once if no memo is needed.
+ * That is so in a majority, and under a quorum that an operator has forced. The latter cannot wait for the
+ * witness, and rests on the operator's assurance that the absent nodes are off. It writes the memo before the
+ * force ends.
+ */
 export function afterMemo(step: TicketsStep, act: MemoAct): void {
   const { node } = step
   if (!memoNeeded(node)) return performAct(step, act)
@@ -44,8 +50,9 @@ export function afterMemo(step: TicketsStep, act: MemoAct): void {
 }
 
 /**
- * Coordinator: makes the waiting announcements if the memo has the current state. That state includes
- * `plans`, the assignments of services that the coordinator is about to make.
+ * Coordinator: makes the waiting announcements if the witness has confirmed a memo with the current state. If
+ * it has not, `memoWritten` asks for the write. That state includes `plans`, the assignments of services that
+ * the coordinator is about to make.
  */
 export function performWaitingActs(step: TicketsStep, plans: readonly Plan[]): void {
   const { node } = step
@@ -63,6 +70,8 @@ function performAct(step: TicketsStep, act: MemoAct): void {
       return countVote(step, act.ticket, act.request, act.epoch)
     case "pledge-answer": {
       sendSetReports(step, act)
+      // The highest epoch that this site has voted for, and the highest that it knows to have been released
+      // with all services stopped.
       const { knownEpoch: known = epoch(0), releasedEpoch: released } = node.tickets.get(act.ticket) ?? {}
       const answer = { granted: true, epoch: act.epoch, known, reason: "" }
       return sendSiteMessage(step, act.to, {
@@ -99,7 +108,8 @@ function performAct(step: TicketsStep, act: MemoAct): void {
 function sendSetReports(step: TicketsStep, vote: MemoAct & { readonly kind: "pledge-answer" }): void {
   const { node } = step
   const { to, request: id, epoch: voteEpoch } = vote
-  // A member or the claimant runs an agent from before set reports. Heartbeats stand in then (SPEC RS29.3).
+  // A member or the claimant runs an agent from before set reports. Sending none is safe, because a claimant
+  // never takes a missing report as evidence. It goes by the sets in heartbeats then (SPEC RS29.3).
   if (Math.min(ringVersion(node), versionWith(node.sessions, to) ?? 0) < storesSetsAtVoters) return
   for (const { name: service } of replicatedOn(node, vote.ticket)) {
     const set = storedSet(node, service)
@@ -117,7 +127,8 @@ function sendSetReports(step: TicketsStep, vote: MemoAct & { readonly kind: "ple
 /**
  * All members have stopped counting the ticket's votes, so the voters (the other sites and the witness) may
  * be freed. `stopped` says that no node can still run the ticket's services, and `next` is the site that
- * should claim the ticket.
+ * should claim the ticket. The other sites are told once, and the witness in each request until it answers
+ * (`giveBack`). A voter that misses the release waits for its vote to expire.
  */
 function announceRelease(step: TicketsStep, release: MemoAct & { readonly kind: "release" }): void {
   const { node } = step

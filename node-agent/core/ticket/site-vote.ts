@@ -8,19 +8,23 @@
  * - At receipt, each member writes it to disk (`storeVote`).
  * - At delivery, all members have stored it. Only then is it announced to the claimant (`afterVote`).
  *
- * Any later membership with quorum therefore knows the vote. Either it shares a node with this one, or it
- * reads the "memo", a copy of the site's state that a membership keeps at the witness while its quorum
- * depends on the witness. Each member treats the site as bound for the vote's TTL, plus a margin for clock
- * drift, from its own latest delivery. That is after the claimant sent its request, from which the claimant
- * times the vote. When members know different votes, the later one wins (`vote-numbers.ts`), and for the same
- * vote the later expiry. In doubt a vote binds, which can only delay a takeover.
+ * Any later membership with quorum therefore knows the vote, unless an operator forces quorum or nodes lose
+ * their state files (`start.ts`). Such a membership either shares a node with this one, or reads the "memo",
+ * a copy of the site's state that a membership keeps at the witness while its quorum depends on the witness.
+ * Each member treats the site as bound for the vote's TTL, plus a margin for clock drift, from its own latest
+ * delivery. That is after the claimant sent its request, from which the claimant times the vote. When members
+ * know different votes, the later one wins (`vote-numbers.ts`), and for the same vote the later expiry. In
+ * doubt a vote binds, which can only delay a takeover.
  *
  * A holder can release its ticket, so that the voters need not wait. That takes the same two steps: all its
  * members stop counting the votes at receipt, and the voters are told after delivery.
  *
  * Names that are stored or sent: `pledge` is a site's vote, `unpledge` a release (here also "withdrawal"),
  * `mandate` a ticket, and `voice` the quorum that the witness lends. A `view` is a membership. Epochs number
- * the claims of a ticket, like Raft's terms.
+ * the claims of a ticket, like Raft's terms. A site tracks the highest epoch that it has voted for
+ * (`knownEpoch`), the highest that it has heard of, which its next claim must exceed (`heardEpoch`), and the
+ * highest that it has given up, at or below which it counts no votes (`givenUp`). `ordering` is the
+ * coordinator's vote that is still on its way round the ring.
  */
 
 import {
@@ -61,15 +65,20 @@ export function updateTicket(
   if (state !== undefined) node.tickets = withEntry(node.tickets, ticket, { ...state, ...change(state) })
 }
 
-/** A coordinator's claims end with its role and with its view. The next ones wait for the site's turn. */
+/**
+ * When a node stops being the coordinator, or its view ends, it drops its unfinished claims and its giving
+ * back of the witness's vote (`rest`). That frees no vote. The next claim waits for the site's turn.
+ */
 export function endClaims(node: TicketsState): void {
   for (const ticket of node.tickets.keys())
     updateTicket(node, ticket, () => ({ claimingSince: undefined, rest: undefined }))
 }
 
 /**
- * At receipt: stores a vote that is not on the disk yet. A renewal needs no write, because a node that starts
- * treats its stored vote as just renewed. Returns the write to wait for, if any.
+ * At receipt: stores a vote that is not on the disk yet. A renewal with the same number and epoch needs no
+ * write, because a node that starts treats its stored vote as just renewed. Returns the number of the write
+ * that must finish before this member confirms the receipt, if any. That may be an earlier, unfinished write
+ * of a vote or a release.
  */
 export function storeVote(step: TicketsStep, message: VoteMessage): number | undefined {
   const { node } = step
@@ -94,7 +103,8 @@ function writeVote(step: TicketsStep, pledge: DurableVote): void {
 
 /**
  * At delivery: every member has the vote on its disk, so the coordinator that ordered it answers the
- * claimant.
+ * claimant. If the membership needs the witness, the answer first waits until the memo has the vote too
+ * (`afterMemo`).
  */
 export function afterVote(
   step: TicketsStep,
@@ -107,8 +117,8 @@ export function afterVote(
   const bound = before === undefined ? undefined : boundTo(before, now)
   const isOrderedHere = origin === node.self.id
   if (isOrderedHere && bound !== undefined && bound.site !== site) {
-    // One coordinator checks before it orders, so this is never expected. The vote is bound elsewhere
-    // and is not sent.
+    // The coordinator checked that the site was free before it ordered this vote, so this is never expected.
+    // The new vote is not announced, so no claimant counts it.
     log(step, "error", "pledge-conflict", { ticket, bound: bound.site, asked: site })
     updateTicket(node, ticket, (state) => ({
       ordering: state.ordering?.number === number ? undefined : state.ordering,
@@ -138,9 +148,12 @@ export function afterVote(
 }
 
 /**
- * Until when no membership of this site can have voted for another site. Every member is bound from its own
- * delivery, which follows the receipt by this node. A membership that shares no node with this one may not
- * know the vote, but it has no quorum before the witness's loan to this one has ended.
+ * Until when no membership of this site can have voted for another site. Until then a renewal can keep its
+ * number, because no absent node can have stored a later vote. Undefined is the cautious answer: the renewal
+ * then takes a new number. Every member is bound from its own delivery, which follows the receipt by this
+ * node. A membership that shares no node with this one may not know the vote, but it has no quorum before the
+ * witness's loan to this one has ended (`voice.deadline`). A majority has no such rival, and under a forced
+ * quorum the operator has ruled one out.
  */
 function uncontestedAfter(
   { view, config }: TicketsState,
@@ -193,8 +206,8 @@ function displaces(pledge: GivenVote, known: SiteVote | undefined): boolean {
 /** What is known of a vote, together with what was known before. */
 function merged(vote: SiteVote, known: SiteVote | undefined): SiteVote {
   if (known === undefined) return vote
-  // Votes for different sites: the later one wins. The earlier had expired, was released or was never
-  // announced.
+  // Votes for different sites: the later one wins. A coordinator orders a vote for another site only when its
+  // site is free, so the earlier vote had expired, was released or was never announced.
   if (vote.site !== known.site) return displaces(vote, known) ? vote : known
   const order = compareVotes(vote, known)
   const until = instant(Math.max(vote.until, known.until))
@@ -203,8 +216,8 @@ function merged(vote: SiteVote, known: SiteVote | undefined): SiteVote {
     const times = [vote.uncontestedUntil, known.uncontestedUntil].filter((time) => time !== undefined)
     return { ...vote, until, uncontestedUntil: times.length > 0 ? instant(Math.max(...times)) : undefined }
   }
-  // Two votes for one site. If the later one was never delivered, other memberships may have continued to
-  // renew the earlier one, so the later expiry applies.
+  // Two votes for one site. The later one is known to have been delivered only if it has `uncontestedUntil`.
+  // Otherwise other memberships may have continued to renew the earlier one, so the later expiry applies.
   const later = order > 0 ? vote : known
   return later.uncontestedUntil === undefined ? { ...later, until } : later
 }
@@ -213,6 +226,7 @@ function isRenewedBy(vote: SiteVote, known: SiteVote | undefined): known is Site
   return known?.site === vote.site && compareVotes(vote, known) === 0
 }
 
+/** Binds the site from now for the vote's TTL plus the margin for clock drift (`voteDuration`). */
 function noteVote(step: TicketsStep, message: VoteMessage, uncontestedUntil: Instant | undefined): void {
   const { node, now } = step
   const { ticket, site, number, epoch: voteEpoch } = message
@@ -227,7 +241,8 @@ function noteVote(step: TicketsStep, message: VoteMessage, uncontestedUntil: Ins
     knownEpoch: epoch(Math.max(state.knownEpoch, voteEpoch)),
     heardEpoch: epoch(Math.max(state.heardEpoch, voteEpoch)),
     pledgeNumber: Math.max(state.pledgeNumber, number),
-    // A renewal binds from now, even if the vote before it had a longer TTL (SPEC LC5.6).
+    // A renewal binds from now, even if the vote before it had a longer TTL. This frees no voter early,
+    // because a longer TTL stays in force here until the votes given under it have expired (SPEC LC5.6).
     pledge: merged(
       vote,
       isRenewedBy(vote, state.pledge) ? { ...state.pledge, until: vote.until } : state.pledge,
@@ -249,6 +264,7 @@ function heardWithdrawal(step: TicketsStep, { ticket, site, epoch: endedEpoch }:
   updateTicket(node, ticket, (state) => ({
     givenUp: maxEpoch(state.givenUp, endedEpoch),
     heardEpoch: maxEpoch(state.heardEpoch, endedEpoch),
+    // A claim at a higher epoch is newer than this release, and continues.
     ...(state.epoch <= endedEpoch ? givenAway(now) : {}),
   }))
 }
@@ -286,15 +302,15 @@ export function afterWithdrawal(step: TicketsStep, message: WithdrawalMessage): 
   updateTicket(step.node, ticket, (state) => ({
     pledge: state.pledge?.site === site && state.pledge.epoch <= endedEpoch ? undefined : state.pledge,
     releasedEpoch: stopped ? maxEpoch(state.releasedEpoch, endedEpoch) : state.releasedEpoch,
-    // This epoch was only observed, not voted for, so another site's failed claim does not end a vote that is
-    // being renewed (SPEC M6).
+    // The released epoch counts as heard of, not as voted for. Otherwise the release of another site's failed
+    // claim would stop this site from renewing its vote for the holder at a lower epoch (SPEC M6).
     heardEpoch: maxEpoch(state.heardEpoch, endedEpoch),
   }))
 }
 
 /**
- * Other members or the memo know this vote. It binds the site for at least `remaining` from now, and is
- * stored.
+ * Other members or the memo know this vote. Unless a later vote is known here, it binds the site for at least
+ * `remaining` from now, and is stored.
  */
 export function adoptVote(
   step: TicketsStep,
@@ -336,7 +352,10 @@ export function reportGivenAway(step: TicketsStep, state: TicketState | undefine
   report(step, "mandate-released", `${state.ticket}/${node.self.site}`, `epoch ${state.epoch}`)
 }
 
-/** State of a ticket that was just given up. */
+/**
+ * State of a ticket that was just given up: no claim, no votes, and no completed fencing (`proven`). The site
+ * acts as if it had just seen another holder, so it does not claim again at once.
+ */
 function givenAway(now: Instant): Partial<TicketState> {
   return { epoch: epoch(0), votes: new Map(), gainedAt: undefined, proven: [], otherSeen: now }
 }

@@ -11,7 +11,8 @@
  * - If the record is lost, the site may have voted for anyone. The node has "amnesia" for a whole TTL, and
  *   the site can vote only if it has quorum without this node, or an operator forces quorum.
  *
- * If these assumptions are too cautious, they only delay a takeover.
+ * If these assumptions are too cautious, they only delay a takeover. They fall short in one case: a node
+ * loses its record soon after the TTL was shortened, and no member knows the longer one (SPEC M9.3).
  *
  * Epochs number a ticket's claims like Raft's terms, and must keep rising. They are read from the record, so
  * a node that has lost it begins at 0. Such a node does not count towards quorum, unless its whole site is
@@ -44,14 +45,16 @@ export function startTickets(
     sites: initialSites(below.config, below.self.site),
     nextRequest: 0,
     nextWanHeartbeat: now,
-    // The node may have voted for any site just before its record was lost (SPEC M9).
+    // `forgot` marks a record that replaces a lost one. The node may have voted for any site just before the
+    // loss (SPEC M9).
     amnesiaUntil: below.durable.state.forgot === true ? boundUntil : undefined,
   }
 }
 
 /**
  * Sets up the sites and tickets after a live change of the configuration (SPEC LC18). Those that remain keep
- * their state. A ticket that comes back is restored from the record, as after a start.
+ * their state. A ticket that comes back is restored from the record, as after a start, and one that the
+ * record does not mention begins at epoch 0, with a free vote.
  */
 export function followTickets({ node, now }: TicketsStep): void {
   const { config, self, tickets, sites } = node
@@ -64,7 +67,10 @@ export function followTickets({ node, now }: TicketsStep): void {
   )
 }
 
-/** Drops the votes of voters that no longer exist, for example a removed witness. */
+/**
+ * Drops the votes of voters that no longer exist, for example a removed witness. They must not count towards
+ * a majority of the new voters.
+ */
 function withCurrentVoters(config: ClusterConfig, state: TicketState | undefined): TicketState | undefined {
   if (state === undefined) return undefined
   const voters = ticketVoters(config, state.ticket).map((each) =>
@@ -116,11 +122,14 @@ function initialTickets(
         ticket,
         {
           ticket,
+          // The highest epoch that the site has voted for. It votes for no lower one.
           knownEpoch: known?.epoch ?? epoch(0),
           // The site's next claim has to exceed every epoch that the record mentions.
           heardEpoch: epoch(
             Math.max(known?.epoch ?? 0, known?.givenUp ?? 0, known?.releasedEpoch ?? 0, known?.heard ?? 0),
           ),
+          // The highest number of a vote that the site gave, the highest epoch that was released with all
+          // services stopped, and the highest that this site gave up. A restart makes none of them untrue.
           pledgeNumber: known?.pledgeNumber ?? 0,
           releasedEpoch: known?.releasedEpoch ?? epoch(0),
           givenUp: known?.givenUp ?? epoch(0),
@@ -133,10 +142,12 @@ function initialTickets(
                   ...orderOf(pledge),
                   epoch: pledge.epoch,
                   until,
-                  // An absent node may have stored a later vote that was never announced. Unless a member can
-                  // rule that out, a renewal takes a new number, which outranks that vote (SPEC M5.5).
+                  // This field would say until when the site can have given no later vote. After a start that
+                  // is unknown: an absent node may have stored one that was never announced. Unless a member
+                  // can rule that out, a renewal takes a new number, which outranks that vote (SPEC M5.5).
                   uncontestedUntil: undefined,
                 },
+          // No vote is on its way round the ring, and none has been received.
           ordering: undefined,
           votes: new Map(),
           // These three track the giving back of the witness's vote (`giving-back.ts`). None is under way.

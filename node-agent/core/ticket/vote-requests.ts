@@ -12,10 +12,13 @@
  * A site has many nodes but one vote. So only the coordinator (Pacemaker's DC) of a membership with quorum
  * decides, and it does not grant the vote here. It sends the vote round the ring in total order (`order`),
  * and the answer goes out when every member has stored it (`site-vote.ts`). Refusing or not answering is
- * always safe, because the claimant just asks again.
+ * always safe, because the claimant just asks again. The rules do not hold against an operator who forces
+ * quorum, and the last one needs the site to keep its highest epoch on some disk or at the witness
+ * (`start.ts`).
  *
  * Names that are stored or sent: `pledge` is a site's vote, `mandateTtl` its duration, and `voice` the quorum
- * that the witness lends to half of a site. A `view` is a membership.
+ * that the witness lends to half of a site. A `view` is a membership. `knownEpoch` is the highest epoch that
+ * the site has voted for, and `ordering` a vote that is still on its way round the ring.
  */
 
 import { type Instant, millis, type NodeId } from "../../../protocol/units.ts"
@@ -38,10 +41,13 @@ export function answerVoteRequest(step: TicketsStep, from: NodeId, request: Vote
   const state = node.tickets.get(request.ticket)
   // The ticket is unknown, or this node does not speak for its site.
   if (state === undefined || !hasQuorum(node, now) || node.view?.coordinator !== node.self.id) return
-  // The members are about to receive an earlier membership's state, quorum or a new coordinator.
+  // A message on its way round the ring is about to bring an earlier membership's state, announce quorum or
+  // change the coordinator. A decision now could rest on outdated votes.
   if (isHeldUp(node.view)) return
   // A vote tells a new holder of the operator's standing orders, such as a stopped service. So it waits until
-  // the coordinator has collected those of all members (SPEC OR4).
+  // the coordinator has collected those of all members (SPEC OR4). The site's own claim, and a site that has
+  // its vote already, need not wait, because neither is a new holder that depends on this answer for the
+  // orders.
   if (from !== node.self.id && awaitsOrders(node) && boundTo(state, now)?.site !== request.site) return
   const refusal = refusalOf(step, state, request)
   if (refusal !== undefined) {
@@ -55,6 +61,7 @@ export function answerVoteRequest(step: TicketsStep, from: NodeId, request: Vote
       })
     return
   }
+  // The vote's number, by which members that disagree after a split tell which vote is the latest.
   const place = orderFor(node, state, boundTo(state, now), request)
   const { ticket, site, epoch: voteEpoch, id } = request
   updateTicket(node, ticket, () => ({ ordering: { site, epoch: voteEpoch, ...place } }))
@@ -72,8 +79,8 @@ function refusalOf(step: TicketsStep, state: TicketState, request: VoteRequest):
   if (state.ordering !== undefined && state.ordering.site !== request.site) return "pledging-to-other"
   // The site may have given a vote that it no longer remembers.
   if (!mayVote(node, now)) return "amnesia"
-  // This site claims the ticket itself. It votes for itself last, so if the other voters choose the rival, it
-  // can still vote for the rival once its own claim has ended.
+  // This site claims the ticket itself, and has no majority yet. It votes for itself last, so if the other
+  // voters choose the rival, it can still vote for the rival once its own claim has ended.
   if (state.claimingSince !== undefined && request.site !== node.self.site) return "claims-itself"
   // The epoch has to rise, except in a renewal of the site's highest vote. A vote that is being ordered
   // counts as given. A returning member may bring an older vote, which binds the site but is not renewed.
@@ -104,13 +111,17 @@ function differs(
   return (configuration ?? file) !== checksum
 }
 
-/** The vote TTL of releases that do not send one, unless their file sets another. */
+/**
+ * The TTL that is assumed if a request names none. It is the default of the older agents that send such
+ * requests. A longer TTL in their file cannot be detected here.
+ */
 const oldTtl = millis(10_000)
 
 /**
  * Whether a claimant with another file or other defaults would rely on the vote for longer than it binds this
  * site. No other voter would prevent a second holder then, because the witness's vote is idle, and free for
- * any site, while the holder has a majority of sites (SPEC M2, M12).
+ * any site, while the holder has a majority of sites (SPEC M2, M12). The site itself, and a claimant with the
+ * same checksum, count with this site's TTL.
  */
 function isCountedLonger(
   node: TicketsState,
@@ -130,6 +141,9 @@ export function mayVote(node: TicketsState, now: Instant): boolean {
   if (view === undefined) return false
   // An operator has forced quorum, and answers for the absent nodes.
   if (view.isForced === true) return true
+  // `voters` are the members that count towards quorum, and `amnesia` has the end of each one's amnesia.
+  // Those that remember must be a majority in each configuration that is in use or proposed, or have quorum
+  // together with an unexpired vote of the witness.
   const remembering = view.voters.filter((member) => (view.amnesia.get(member) ?? now) <= now)
   const standing = siteStanding(layoutsOf(node, view), remembering)
   return (
