@@ -19,11 +19,14 @@
  *
  * A voter that is new or has lost its state would seem to say that nothing happened. So a set names the
  * voters under which it was made, and a report `counts` only if its set names the current ones
- * (`isAtVoters`). A service's first set, and the sets of older agents, name none; `sitesWithUnknownSets`
- * covers those. When in doubt the site waits, until an operator accepts the possible loss. A voter that is
- * restored from a backup without anybody noticing does break the argument (SPEC RS26.6).
+ * (`isAtVoters`). A service's first set, and the sets of older agents, name none; for those,
+ * `sitesWithUnknownSets` waits for each site that may have made a later set, and has to trust that the site
+ * remembers it (SPEC RS29.5). When in doubt the site waits, until an operator accepts the possible loss. A
+ * voter that is restored from a backup without anybody noticing does break the argument (SPEC RS26.6).
  *
- * `pledge` is the stored name of this site's own vote, and a `view` is a membership.
+ * `pledge` is the stored name of this site's own vote, and a `view` is a membership. `storedSet` is the set
+ * that this site's members have stored, and `newestSet` also considers those that other sites and the witness
+ * have shown. `gainedAt` is when the site's present, unbroken hold on the ticket began.
  */
 
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
@@ -48,7 +51,10 @@ import { updateTicket } from "./site-vote.ts"
 import type { SetReport, TicketState, TicketsState, TicketsStep } from "./state.ts"
 import { holdsTicket, needsTicket } from "./votes.ts"
 
-/** Whether this site has made the set itself, at its current ticket epoch. */
+/**
+ * Whether this site has made the set itself, at its current ticket epoch. A set's first node is its primary,
+ * whose site has made it.
+ */
 export function isOfThisGrant(node: TicketsState, state: TicketState, set: InSyncSet | undefined): boolean {
   if (set === undefined || ticketEpochOf(set.number) < state.epoch) return false
   return siteOf(node, set.nodes[0]) === node.self.site
@@ -63,14 +69,17 @@ export function unheardSites(node: TicketsState, service: ServiceConfig): readon
   const state = node.tickets.get(service.ticket)
   // No other site can hold the ticket.
   if (state === undefined || !needsTicket(node, service.ticket)) return []
-  // Set reports reach only the coordinator, and only a promotion needs them. Otherwise it is enough that the
-  // site has made a set at this epoch.
+  // Set reports reach only the coordinator, which needs them when the service has no owner and a node is to
+  // be promoted. In all other cases it is enough that the site has made a set at this epoch, because a
+  // coordinator had to pass this check before the epoch's first promotion.
   const isPromoting = node.view?.coordinator === node.self.id && !isAssigned(node, service)
   if (!isPromoting && isOfThisGrant(node, state, storedSet(node, service.name))) return []
   if (isCertain(node, service)) return []
+  // A site that may not store the newest set yet waits for all others. Any other waits for missing reports.
   return knowsNoSetYet(node, service) ? otherSitesOf(node, service.ticket) : sitesToAsk(node, state, service)
 }
 
+/** Whether the service has an owner that is a member, has not restarted, and was not told to stop. */
 function isAssigned({ ordered, view }: TicketsState, { name }: ServiceConfig): boolean {
   const { assignment } = ordered.services.find(({ service }) => service === name) ?? {}
   return assignment?.revoked === false && view?.incarnations.get(assignment.owner) === assignment.incarnation
@@ -81,6 +90,7 @@ function sitesToAsk(node: TicketsState, state: TicketState, service: ServiceConf
   const newest = newestSet(node, service)
   // A set that names no voters may have been replaced without a majority, so reports prove nothing.
   if (!isAtVoters(node, newest)) return sitesWithUnknownSets(node, state, service)
+  // A voter that names a newer set counts as missing until that set itself has arrived here.
   const heard = reportsOn(state, service.name).filter(
     ({ number, counts }) => counts && compareSetNumbers(number, newest?.number ?? noSet) <= 0,
   )
@@ -93,15 +103,18 @@ function sitesToAsk(node: TicketsState, state: TicketState, service: ServiceConf
   const sites = otherSitesOf(node, state.ticket)
   const unheard = sites.filter((site) => !heard.some(({ voter }) => voter === site))
   // Too few reports. That is still enough if this site's own counts, and each missing one is of a site with
-  // older agents, whose heartbeats stand in for it.
+  // older agents, whose heartbeats stand in for it. Only sites make sets, so the witness's report is not
+  // needed once every site is accounted for.
   const isAllReported = own === 1 && unheard.every((site) => isOlderAndDone(node, state, service, site))
   if (isAllReported) return []
+  // If all other sites have reported and that is too few, all are named, so that the site keeps waiting.
   return unheard.length > 0 ? unheard : sites
 }
 
 /**
  * Whether a site with agents from before set reports has named its set in a heartbeat, and has said that it
- * makes no more sets below this site's epoch (SPEC RS29.3).
+ * makes no more sets below this site's epoch (`through`; SPEC RS29.3). Such agents are recognised by a
+ * heartbeat without `counts`.
  */
 function isOlderAndDone(
   node: TicketsState,
@@ -127,7 +140,8 @@ function sitesWithUnknownSets(
   const set = newestSet(node, service)
   const setEpoch = ticketEpochOf(set?.number ?? noSet)
   const origin = siteOf(node, set?.nodes[0])
-  // A replacement witness may grant the same epochs again.
+  // `believeFrom` is set if an operator has accepted a replacement witness since this agent started. That
+  // witness may have granted the set's epoch again, to another site.
   const mayBeGivenTwice = node.witness.believeFrom !== undefined && setEpoch === previousEpoch
   return otherSitesOf(node, state.ticket).filter((site) => {
     // The site that made the set may have changed it since. The others can only have made one at a later
@@ -151,8 +165,8 @@ export function assignsNothingThrough({ self }: TicketsState, state: TicketState
 
 /**
  * Whether the site has learnt that no newer set exists, and has held the ticket ever since, so that no other
- * site can have made one (SPEC RS19). If one turns up all the same, for example after an operator accepted a
- * loss, the voters are asked again.
+ * site can have made one (SPEC RS19). If a newer set of another site turns up all the same, for example after
+ * an operator accepted a loss, the voters are asked again.
  */
 export function isCertain(node: TicketsState, service: ServiceConfig): boolean {
   const state = node.tickets.get(service.ticket)
@@ -171,11 +185,15 @@ export function trackSetReports(step: TicketsStep, ticket: Ticket): void {
   // A set report expires with its vote, because the voter may have lost its state by then.
   if (words.some(({ until }) => until <= now))
     updateTicket(node, ticket, () => ({ words: words.filter(({ until }) => until > now) }))
+  // Notes whether a member of this site runs an agent from before set reports.
   if (node.ring !== undefined && hasOlderAgent !== ringVersion(node) < storesSetsAtVoters)
     updateTicket(node, ticket, () => ({ hasOlderAgent: !hasOlderAgent }))
   for (const service of services) noteCertainty(step, service)
 }
 
+/**
+ * Records that the holder has become certain, and of which set. The record is void once the ticket is lost.
+ */
 function noteCertainty({ node, now }: TicketsStep, service: ServiceConfig): void {
   const state = node.tickets.get(service.ticket)
   const { gainedAt } = state ?? {}
@@ -198,13 +216,16 @@ export function isLossAccepted(node: TicketsState, service: ServiceConfig): bool
 }
 
 /**
- * Whether this site may store a set that another site or the witness reported. Its own reports begin to count
- * with the first set that names the voters, so that set must be known to be the newest (SPEC RS26).
+ * Whether this site may store a set that another site or the witness reported. A site that is new or has lost
+ * its state gives no report that counts until it stores a set that names the voters. With a stale set it
+ * would then vouch that nothing newer exists. So it first needs news from a holder that was certain (SPEC
+ * RS26).
  */
 export function mayStore(node: TicketsState, service: ServiceConfig, set: InSyncSet): boolean {
   // Storing it does not make this site's reports begin to count.
   if (!isAtVoters(node, set) || isAtVoters(node, storedSet(node, service.name))) return true
-  // Otherwise this site, or another that has reported its set, must have been certain.
+  // Otherwise this site must be certain, or another site must have sent its set while it was certain. The
+  // newest known set is then at least as new as that one.
   if (isCertain(node, service)) return true
   return [...node.sites.values()].some(({ replicas }) => replicas.get(service.name)?.wasCertain === true)
 }
@@ -215,7 +236,10 @@ export function knowsNoSetYet(node: TicketsState, service: ServiceConfig): boole
   return newest !== undefined && !mayStore(node, service, newest)
 }
 
-/** Whether the next set may be the first one that names the voters: all of them keep sets (SPEC RS29). */
+/**
+ * Whether the next set may be the first one that names the voters: this site is certain, no voter is known to
+ * be too old to keep sets, and every other site has reported no newer set (SPEC RS29).
+ */
 export function mayNameVoters(node: TicketsState, service: ServiceConfig): boolean {
   const state = node.tickets.get(service.ticket)
   if (state === undefined || !isCertain(node, service) || hasOlderVoter(node, service)) return false
@@ -231,7 +255,8 @@ export function mayNameVoters(node: TicketsState, service: ServiceConfig): boole
 export function isStoredByVoters(node: TicketsState, service: ServiceConfig, set: InSyncSet): boolean {
   const { name, ticket } = service
   const state = node.tickets.get(ticket)
-  // The rule does not apply: the ticket has one site, or the set names no voters.
+  // No majority is needed if the ticket has one site, because no other can promote. Nor is one needed if the
+  // set names no voters, because a new holder then waits to hear from this site itself.
   if (state === undefined || !needsTicket(node, ticket) || !isAtVoters(node, set)) return true
   const named = reportsOn(state, name).filter(({ number }) => number === set.number)
   // This site and the voters that have named exactly this set are a majority.
@@ -246,7 +271,10 @@ function hasOlderSiteStored(node: TicketsState, set: InSyncSet, site: SiteId | u
   return reported !== undefined && reported.counts === undefined && reported.set?.number === set.number
 }
 
-/** Whether the site has stored this set, so that it keeps the data of its joining nodes (SPEC RS16). */
+/**
+ * Whether `site` has stored this set. A joining node counts as in sync only then, because a site may replace
+ * the data of a node that is outside the set that it knows (SPEC RS16, RS24.5).
+ */
 export function isStoredAt(
   node: TicketsState,
   { name, ticket }: ServiceConfig,
@@ -255,7 +283,9 @@ export function isStoredAt(
 ): boolean {
   const state = node.tickets.get(ticket)
   if (state === undefined || site === node.self.site || hasOlderSiteStored(node, set, site)) return true
-  // An older coordinator gets no set reports, and the site must act the same under any coordinator.
+  // A member here runs an agent from before set reports, and would get none as the coordinator. The site must
+  // act the same under any coordinator, so it does without this check, as those agents do. Nodes of other
+  // sites are then invited only for an operator's move of the ticket (SPEC RS29.3).
   if (state.hasOlderAgent === true) return true
   return reportsOn(state, name).some(({ voter, number }) => voter === site && number === set.number)
 }

@@ -11,11 +11,13 @@
  * happened. So each set names the ticket and the voters under which it was made, and a voter's report is
  * valid only if the set that it has stored names the current ones (`isAtVoters`). A voter with an empty disk
  * thus counts as missing, which can delay a promotion but not allow a wrong one. A set that names no voters
- * (a service's first one, or an older agent's) may have a successor that only one site knows.
+ * (a service's first one, or an older agent's) may have a successor that only one site knows, so a new holder
+ * then waits to hear from each site that may have made one.
  *
  * The witness stores its sets in the "memo" of the ticket, which may be left over from an earlier cluster of
  * the same name. So the first set that names the voters also chooses a "lineage", an id that its successors
- * inherit, and a set in the memo with another lineage is ignored.
+ * inherit, and a set in the memo with another lineage is ignored. In what a site reports about a service,
+ * `counts` says whether its set report is valid. Older agents, which send no set reports, omit it.
  */
 
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
@@ -55,7 +57,10 @@ export function isAtVoters(node: Configured, set: InSyncSet | undefined): boolea
   return service !== undefined && set.voters === votersOf(node, service.ticket)
 }
 
-/** Whether a set in the memo is of the same lineage as those that the sites have, if they have any. */
+/**
+ * Whether a set in the memo is of the same lineage as those that the sites have, if they have any. If no site
+ * is known to have one, the memo's set is the only evidence of where the data is, and is not discarded here.
+ */
 export function isOfLineage(node: TicketsState, written: InSyncSet): boolean {
   const reported = newestReported(node, written.service)
   return reported === undefined || reported.lineage === written.lineage
@@ -76,7 +81,8 @@ export interface SilentVoter {
 
 /**
  * The voters that would give no valid set report, as far as this member knows. Being unreachable does not put
- * a voter on this list.
+ * a voter on this list. The list is a forecast, and never stands in for a report. So a voter that is wrongly
+ * left off can make a primary or a promotion wait, but cannot allow a wrong one.
  */
 export function silentVoters(node: TicketsState, service: ServiceConfig): readonly SilentVoter[] {
   const state = node.tickets.get(service.ticket)
@@ -90,6 +96,7 @@ export function silentVoters(node: TicketsState, service: ServiceConfig): readon
   })
   const own = { voter: node.self.site, counts: isAtVoters(node, stored), isOlder: state.hasOlderAgent }
   const sites = [own, ...others]
+  // If some site has a valid set, a site without one has lost or missed it. Otherwise none was made yet.
   const isInUse = sites.some(({ counts }) => counts)
   const silentSites = sites.flatMap(({ voter, counts, isOlder }): readonly SilentVoter[] => {
     if (isOlder === true) return [{ voter, reason: "older" }]
@@ -101,7 +108,8 @@ export function silentVoters(node: TicketsState, service: ServiceConfig): readon
 
 /**
  * Why the witness would give no valid report; undefined if it would, or is no voter. Only the holder's
- * coordinator tracks the memo. The other nodes rely on what it wrote into the set.
+ * coordinator tracks the memo. The other nodes rely on what that coordinator wrote into the set's field
+ * `witness`. The memo is `older` if the witness's version keeps no sets.
  */
 function silenceOfWitness(node: TicketsState, { name, ticket }: ServiceConfig): InSyncSet["witness"] {
   if (!isWitnessVoter(node.config, ticket)) return undefined
@@ -119,8 +127,9 @@ export function hasOlderVoter(node: TicketsState, service: ServiceConfig): boole
 }
 
 /**
- * Whether writes may begin to wait for nodes of other sites, which can then take over. That needs voters that
- * can store the later removal of such a node (SPEC RS27).
+ * Whether writes may begin to wait for nodes of other sites, which can then take over. The service must be
+ * configured for that (`otherSites`), and the voters must be able to store the later removal of such a node
+ * (SPEC RS27).
  */
 export function mayWaitForOtherSites(node: TicketsState, service: ServiceConfig): boolean {
   if (service.otherSites === undefined) return false
@@ -130,8 +139,8 @@ export function mayWaitForOtherSites(node: TicketsState, service: ServiceConfig)
 export type Rules = Pick<InSyncSet, "voters" | "lineage" | "witness">
 
 /**
- * What the next set records about its voters. A set without voters records only whether the witness is too
- * old to store sets.
+ * What the next set records about its voters. The caller decides whether it names them (`hasVoters`). A set
+ * without voters records only whether the witness is too old to store sets.
  */
 export function rulesOf(node: TicketsState, service: ServiceConfig, hasVoters: boolean): Rules {
   const witness = needsTicket(node, service.ticket) ? silenceOfWitness(node, service) : undefined
@@ -156,7 +165,9 @@ export function newerOfRemoved(node: TicketsState): readonly InSyncSet[] {
 
 /**
  * A site that still has an outdated set of previous voters. The voters may change only if there is none,
- * because that set would be valid again if those voters returned (SPEC RS26.5).
+ * because that set would be valid again if those voters returned (SPEC RS26.5). Two kinds of site are
+ * skipped, because they give no set reports: those that an operator has declared `destroyed`, and those with
+ * older agents.
  */
 export function siteWithOutdatedSet(node: TicketsState, destroyed: readonly SiteId[]): SiteId | undefined {
   const isOutdated = (set: InSyncSet | undefined): boolean =>
