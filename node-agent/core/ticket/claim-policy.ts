@@ -13,7 +13,8 @@
  * cannot read, and a quorum that an operator has forced, which needs no majority.
  *
  * `pledge` is the stored name of this site's own vote, and a `view` is a membership. A site is "silent" when
- * nothing has arrived from it for `wan_silent_ms`.
+ * nothing has arrived from it for `wan_silent_ms`. `otherSeen` is when another holder was last seen, and
+ * `claimingSince` is set while a claim has no majority yet.
  */
 
 import { winsTicket } from "../../../protocol/configuration/votes.ts"
@@ -75,17 +76,19 @@ export function wantsToClaim(step: TicketsStep, state: TicketState): boolean {
   if (holdsTicket(node, state, now)) return true
   // The site has voted for another one. This is the usual case, so it precedes the more expensive checks.
   if (isBoundToOther(node, state, now)) return false
-  // The site's own vote for its last claim was ordered but not yet delivered. A disk may be full or hung.
+  // The site's own vote is still on its way round the ring (`ordering`) although the next requests are due. A
+  // member's disk may be full or hung, so the claim ends and stops binding the other voters.
   if (state.ordering !== undefined && state.nextClaim <= now) return false
   // A site in maintenance starts nothing, so it leaves the ticket to others (SPEC S17).
   if (node.ordered.maintenance === true) return false
-  // A site that lost its stored votes has lost its epochs too, and could claim an old one. By the end of its
-  // voting pause, it has received the epochs of the other sites (SPEC M6.1).
+  // A site that lost its stored votes may not vote until those have expired. It has lost its epochs too, and
+  // could give an old one a second holder. So it does not claim either, and meanwhile learns the epochs from
+  // the sites that it hears (SPEC M6.1).
   if (!mayVote(node, now)) return false
   // The site has just released the ticket or abandoned a claim, and lets the others go first.
   if (state.holdOff !== undefined && state.holdOff > now) return false
-  // The agent has just started and has not met all sites. One of them may run under a forced quorum, and gets
-  // a moment to say so (SPEC FQ6).
+  // The agent has just started and has not met all sites (it is "cold"). One of them may run under a forced
+  // quorum, and gets a moment to say so (SPEC FQ6).
   if (now < coldUntil(node) && isColdTicket(node, state)) return false
   // A claim in progress no longer waits for a preferred site. Others may already have voted for it.
   const isClaiming = state.claimingSince !== undefined
@@ -95,11 +98,12 @@ export function wantsToClaim(step: TicketsStep, state: TicketState): boolean {
   return now >= from && isInReach(step, state)
 }
 
-/** Whether a claim may succeed, because no other site can hold the ticket as far as this one knows. */
+/** Whether a claim may succeed: a majority of the voters seems reachable and free to vote for this site. */
 export function isInReach(step: TicketsStep, state: TicketState): boolean {
   const { node, now } = step
   if (isBoundToOther(node, state, now)) return false
-  // Under a forced quorum, the site's own vote is enough.
+  // An operator has forced quorum here and assured that the absent nodes are off, so the site's own vote is
+  // enough.
   if (isForced(node)) return true
   return winsTicket(node.config, state.ticket, sitesInReach(step, state), witnessInReach(step, state))
 }
@@ -110,7 +114,10 @@ function isBoundToOther(node: TicketsState, state: TicketState, now: Instant): b
   return to !== undefined && to.site !== node.self.site
 }
 
-/** Whether the site leaves a ticket that it could get to others, because it cannot use it (SPEC RS21). */
+/**
+ * Whether the site leaves a ticket that it could get to others, because it cannot run the services, for
+ * example without their data (SPEC RS21).
+ */
 export function isLeftForData(step: TicketsStep, state: TicketState): boolean {
   const { node, now } = step
   if (!isForOwnSite(node, state) || holdsTicket(node, state, now)) return false
@@ -123,7 +130,8 @@ const heartbeatsMissing = 3
 
 /**
  * When it is this site's turn. Sites claim in the ticket's order of preference, at fixed intervals from when
- * a holder was last seen. A silent site is skipped, and gets its turn again when it becomes reachable.
+ * a holder was last seen. A silent site is skipped, and gets its turn again when it becomes reachable. With
+ * `isLast`, this site waits for the turns of all sites.
  */
 export function claimFrom(node: TicketsState, state: TicketState, isLast: boolean): Instant {
   const preferredHeardSince = sitesOf(node, state)
@@ -138,10 +146,14 @@ export function claimFrom(node: TicketsState, state: TicketState, isLast: boolea
   return instant(Math.max(unseenFrom(node, state, wait), ...afterPreferred))
 }
 
-/** A site that could run none of the services comes last if another one could (SPEC S31). */
+/**
+ * A site that could run none of the services comes last if another one could (SPEC S31). A "takeover" is a
+ * site's forecast of whether it could start a service, and on which node. Other sites send theirs in
+ * heartbeats.
+ */
 function isLastToClaim({ node, now, above }: TicketsStep, state: TicketState): boolean {
   const others = takeoversElsewhere(node, state)
-  // This site's own plan is made only if it can matter.
+  // No other site would try, so this site's own forecast need not be worked out.
   if (!claimsLast([], others)) return false
   const here = above.takeovers(node, now)
   const services = node.config.services.filter(({ ticket }) => ticket === state.ticket)
@@ -160,12 +172,14 @@ function unseenFrom(node: TicketsState, state: TicketState, wait: Millis): Insta
   const { wanHeartbeat } = node.config.timings
   const bound =
     state.pledge !== undefined && state.pledge.site !== node.self.site ? state.pledge.until : undefined
-  // With three sites, two become free at the same time, and the preferred one claims first.
+  // With three or more sites, the votes for the old holder expire at about the same time. The wait counts
+  // from that expiry, so that the preferred site still claims first.
   if (sitesOf(node, state).length > 2 && bound !== undefined) return after(bound, wait)
   // Another holder was seen, and counts as gone when its heartbeats stay away.
   if (state.otherSeen !== undefined)
     return after(state.otherSeen, millis(heartbeatsMissing * wanHeartbeat + wait))
-  // None was seen, so the wait begins when this membership may act.
+  // None was seen, so the wait begins when this membership may act, after the rights of earlier ones have
+  // expired.
   return after(node.view?.activateAt ?? instant(Number.POSITIVE_INFINITY), wait)
 }
 
@@ -174,8 +188,8 @@ function sitesInReach({ node, now }: TicketsStep, state: TicketState): readonly 
   return sitesOf(node, state).filter((site) => {
     if (site === node.self.site) return true
     const { heard, reported, bound } = node.sites.get(site) ?? {}
-    // No heartbeat has said yet where its vote is. It may hold the ticket, and a site that has just started
-    // would claim above its epoch, without success.
+    // No heartbeat has said yet whom that site has voted for. It may hold the ticket, and a claim above its
+    // epoch would then fail.
     if (reported !== true) return false
     const to = bound?.get(state.ticket)
     // A site that has voted for itself but does not hold the ticket may give up, so it still counts.
@@ -201,9 +215,10 @@ export function witnessInReach(step: TicketsStep, state: TicketState): boolean {
   if (node.witness.failures > 2 || node.witness.lastReply === undefined) return false
   // The witness reports a forced quorum, whose site may hold the ticket without any other vote (SPEC FQ12).
   if (node.witness.forcedBy !== undefined) return false
-  // After a start, the witness first has to answer for long enough to have learnt of such a force (SPEC FQ6).
+  // A site that has not met all others since it started waits until the witness has been answering for long
+  // enough to have learnt of such a force (SPEC FQ6).
   if (isColdTicket(node, state) && mayBeForcedElsewhere(node, now)) return false
-  // The lease is vacant, or unknown and so possibly vacant.
+  // The lease is vacant, or not seen yet. A wrong guess is harmless, because the witness then refuses.
   if (lease?.holder === undefined) return true
   if (lease.holder.kind === "site" && lease.holder.site === node.self.site) return true
   return waitedOut(node, name, now) !== undefined

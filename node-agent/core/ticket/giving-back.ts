@@ -16,7 +16,8 @@
  * If any step fails, the vote simply expires.
  *
  * `words` is the stored name of set reports: what a voter said with its vote about the replicas that are in
- * sync. A `view` is a membership, and a "post" is a request to the witness.
+ * sync. A `view` is a membership, and a "post" is a request to the witness. A lease is "awake" if its TTL is
+ * above `restTtl`, that of an idle one.
  */
 
 import { after, elapsed, millis, type NodeId, type Ticket } from "../../../protocol/units.ts"
@@ -40,7 +41,10 @@ import { needsWitness, votesDelay } from "./waking.ts"
  */
 const restEvery = 5
 
-/** Coordinator: orders the members to drop the vote, and tells the witness when they have. */
+/**
+ * Coordinator: orders the members to drop the vote, and tells the witness when they have. Safety rests on
+ * `reachesAllNodes` and the three steps. The other conditions only avoid losing the ticket or wasting posts.
+ */
 export function giveBackIfUnneeded(step: TicketsStep, state: TicketState): void {
   const { node, now } = step
   const { ticket, rest } = state
@@ -53,7 +57,9 @@ export function giveBackIfUnneeded(step: TicketsStep, state: TicketState): void 
   // There is nothing to give back unless the lease is awake, at this epoch, and this site's.
   if (lease === undefined || lease.ttl <= restTtl || lease.epoch !== state.epoch) return
   if (lease.holder?.kind !== "site" || lease.holder.site !== node.self.site) return
-  // A member that still lacks the votes of the sites would lose the ticket, or wake the vote again.
+  // Members learn of the sites' votes from the token, up to `votesDelay` late. One that still lacks them
+  // would lose the ticket, or wake the vote again. So while the sites' votes are too few or about to expire,
+  // the earliest time for `rest` (`nextRest`) is kept beyond that delay.
   const settled = after(now, millis(votesDelay(node) + node.config.timings.heartbeat))
   const isNeeded = needsWitness(node, state, now)
   if (isNeeded && state.nextRest < settled)
@@ -64,11 +70,12 @@ export function giveBackIfUnneeded(step: TicketsStep, state: TicketState): void 
   if (now < state.nextRest || (rest !== undefined && sameTag(rest, lease))) return
   // A post that is under way may raise the tag, and the order would be wasted.
   if (node.witness.outstanding !== undefined) return
-  // A witness that does not answer could not be woken again.
+  // The last post failed. If the site needed the vote again, it might not get it back.
   if (node.witness.failures > 0) return
-  // The vote is needed to store or read an in-sync set at the witness, or some node would not drop it.
+  // The vote is needed to store or read at the witness which replicas are in sync, or some node would not
+  // drop it.
   if (needsMemo(node, state, now) || !reachesAllNodes(node)) return
-  // A `rest` is on its way round the ring already.
+  // This marks a `rest` as on its way round the ring, unless one is already.
   if (!beginAct(node, `rest:${ticket}`)) return
   order(step, { kind: "rest", ticket, epoch: lease.epoch, seq: lease.seq })
 }
@@ -76,9 +83,10 @@ export function giveBackIfUnneeded(step: TicketsStep, state: TicketState): void 
 /** Whether every node that may count the vote would receive `rest` and obey it. */
 function reachesAllNodes(node: TicketsState): boolean {
   const { config, self, view } = node
-  // A change of the configuration is under way, so it is open which nodes the site has.
+  // A change of the configuration is under way (`proposed`, `joint`), so it is open which nodes the site has.
   if (view === undefined || view.proposed !== undefined || view.joint !== undefined) return false
-  // The site's nodes have changed lately. A removed one may still run with the vote.
+  // The site's nodes have changed, or may have, and this node's state file is still marked so. A removed one
+  // may still run with the vote.
   if (node.durable.state.votesChanged === true) return false
   // A member may know of further nodes, or runs an agent that does not know `rest`.
   if (!haveSameConfiguration(node) || ringVersion(node) < givesVotesBack) return false
@@ -87,7 +95,9 @@ function reachesAllNodes(node: TicketsState): boolean {
 
 /**
  * At receipt. The vote is kept for one ring lease, because this node may already have told its services that
- * they can act for that long. The witness's set reports end at once (SPEC RS23).
+ * they can act for that long. The witness's set reports end at once (SPEC RS23). From now on, a vote of the
+ * witness that was requested before `droppedAt` is ignored. An earlier `rest` is forgotten, and this one is
+ * recorded only at delivery.
  */
 export function receiveRest({ node, now }: TicketsStep, ticket: Ticket): void {
   const end = after(now, node.config.timings.lease)
@@ -104,7 +114,9 @@ export function receiveRest({ node, now }: TicketsStep, ticket: Ticket): void {
 
 /**
  * At delivery: every node of the site has received `rest`, so none uses the vote beyond one ring lease from
- * now. `leaseStretched` is that time with the margin for clock drift.
+ * now. `leaseStretched` is that time with the margin for clock drift. Only the coordinator that sent the
+ * message goes on. An order ends with its ring, so a smaller ring, which may lack a node that has the vote,
+ * never delivers it.
  */
 export function afterRest(
   { node, now }: TicketsStep,
@@ -113,6 +125,7 @@ export function afterRest(
 ): void {
   if (origin !== node.self.id) return
   endAct(node, `rest:${ticket}`)
+  // After a long need for the witness (`isNeedLasting`), the next `rest` waits at least the vote's full TTL.
   const pause = Math.max(
     restEvery * node.witness.interval,
     isNeedLasting(node, now) ? node.config.timings.voiceTtl : 0,
@@ -123,7 +136,10 @@ export function afterRest(
   }))
 }
 
-/** Whether no node of the site relies on the witness's current entry any more. */
+/**
+ * Whether no node of the site relies on the witness's lease any more: `rest` was delivered, the wait after it
+ * is over (`usedUntil` is cleared), and the lease still has the tag that was given back.
+ */
 export function isGivenBack(node: TicketsState, { ticket, rest, droppedAt }: TicketState): boolean {
   const watch = node.witness.watches.get(ticketLease(ticket))
   if (watch === undefined || rest === undefined || droppedAt === undefined) return false

@@ -3,7 +3,8 @@
  *
  * The witness lends its votes as leases: one for each site's quorum, and one for each ticket. It has a daily
  * quota of requests, so a site posts no more often than it has to:
- * - With something to report, such as an event or a change of its status: at the regular `interval`.
+ * - With something to report, such as an event or a change of its status: at the regular `interval`. If the
+ *   witness is saving its quota, only urgent events count.
  * - With a lease to renew or to watch: several times in each TTL. A site watches another's lease because it
  *   can take that over only when it has "waited it out", that is, seen no renewal for a whole TTL.
  * - Otherwise only a keepalive, at the interval `quiet` that the witness asks for. This is the usual case:
@@ -15,7 +16,9 @@
  * a lease lapse, but never extends a right.
  *
  * Names that are stored or sent: `voice` is a site's quorum, `voiceTtl` the TTL of the witness's votes, and
- * `shedding` means that the witness is saving its quota.
+ * `shedding` means that the witness is saving its quota. A membership's `standing` says whether it has quorum
+ * by itself (`majority-alone`), only with the witness's vote (`needs-witness`), or not at all. `nextPost` is
+ * one `interval` after the last post, and `watches` has each lease as the witness last showed it.
  */
 
 import { leaseRenewal, slowestRenewal } from "../../../protocol/configuration/checks/timings.ts"
@@ -50,12 +53,13 @@ import { needsWitness, witnessNeededFrom, witnessVotes } from "./waking.ts"
 export function nextSummary(node: TicketsState, now: Instant): Instant {
   const { nextPost, interval, quiet } = node.witness
   const backoff = backoffUntil(node, now)
-  // Posts keep failing.
+  // Posts keep failing, so the site pauses for longer.
   if (backoff !== undefined && backoff > nextPost) return backoff
   // The membership is waiting for the witness's vote to get quorum.
   if (node.view?.standing.kind === "needs-witness" && !hasQuorum(node, now)) return nextQuorumClaim(node)
   // The witness has named no longer interval for keepalives.
   if (quiet === undefined || quiet <= interval) return nextPost
+  // The regular post is put off by as much as the pace exceeds the interval.
   return after(nextPost, millis(Math.max(0, paceOf(node, now) - interval)))
 }
 
@@ -64,17 +68,22 @@ function nextQuorumClaim(node: TicketsState): Instant {
   const { nextPost, sent, counter } = node.witness
   const lastPost = sent.get(counter)?.at
   const cold = isColdHalf(node) ? coldClaimsFrom(node) : undefined
-  // After a start, the first claim waits until the witness could have learnt of a forced quorum (SPEC FQ6).
+  // Half of a site that has had no quorum since it started is "cold": an operator may have forced quorum on
+  // the other half. The cold half posts its claim when the witness could have learnt of that (SPEC FQ6).
   if (cold !== undefined && lastPost !== undefined && lastPost < cold)
     return instant(Math.min(nextPost, cold))
   const end = waitedOutAt(node, quorumLease(node.self.site))
   // There is no lease to wait for, or a post has gone out since it expired.
   if (end === undefined || lastPost === undefined || lastPost > end) return nextPost
-  // A faulty witness that keeps showing renewals with a tiny TTL must not set the pace.
+  // Post just after the lease expires, but leave `urgentPause` between posts, so that a faulty witness that
+  // keeps showing renewals with a tiny TTL cannot set the pace.
   return instant(Math.min(nextPost, Math.max(end + 1, lastPost + urgentPause)))
 }
 
-/** Time between two posts of a view that has quorum. 0 if there is something to report. */
+/**
+ * Time between two posts of a view that has quorum. 0, which means the regular interval, if there is
+ * something to report. The result is cached until one of `parts` changes or `until` is reached.
+ */
 const pace: Derivation<TicketsState, number> = {
   parts: (node) => [
     node.forced,
@@ -103,8 +112,9 @@ const paceOf = memoized(pace)
 
 /**
  * Whether another site tells the witness that this one is alive. Among sites that reach each other, the first
- * one that holds a ticket reports for all, because its view of the services matters most. Agents before
- * version 0.3.0, which send no `standby` report, leave it to the first site.
+ * one in the configuration that holds a ticket (or the first of all, if none does) reports for all, because
+ * its view of the services matters most. Agents before version 0.3.0, which send no `standby` report, leave
+ * it to the first site.
  */
 function isReportedFor({ config, self, sites, tickets }: TicketsState): boolean {
   const rank = config.sites.findIndex(({ name }) => name === self.site)
@@ -117,7 +127,10 @@ function isReportedFor({ config, self, sites, tickets }: TicketsState): boolean 
   })
 }
 
-/** True if the sites that this one reaches may leave their keepalives to it. */
+/**
+ * True if the sites that this one reaches may leave their keepalives to it: the witness has answered lately,
+ * refuses nothing (`reason`), and is not distrusted (`quarantine`).
+ */
 export function isReporting({ witness }: TicketsState, now: Instant): boolean {
   const { lastReply, failures, quiet, reason, quarantine } = witness
   if (lastReply === undefined || quiet === undefined || failures > 0) return false
@@ -134,7 +147,8 @@ function canWait(node: TicketsState, now: Instant): boolean {
   if (view === undefined || view.proposed !== undefined || leaving !== "no") return false
   // An alert or the release of a lease has to go out.
   if (hasUrgentEvent(node) || witness.releases.length > 0) return false
-  // The witness fails, is distrusted or refuses, and the site has to notice when that ends.
+  // The witness fails, is distrusted or refuses, and the site has to notice when that ends. A refusal that
+  // waits for an operator may last long, and is not worth the quota.
   if (witness.failures > 0 || witness.quarantine !== undefined) return false
   if (witness.reason !== undefined && !awaitsOperator.has(witness.reason)) return false
   // An operator has accepted a new witness, whose votes do not count yet.
@@ -142,6 +156,7 @@ function canWait(node: TicketsState, now: Instant): boolean {
   return witness.shedding !== undefined || !hasNews(node, now)
 }
 
+/** Whether events are waiting to be sent, or the site's state differs from the one in its last post. */
 function hasNews(node: TicketsState, now: Instant): boolean {
   return node.unsent.length > 0 || node.witness.shown !== shownState(node, now)
 }
@@ -176,7 +191,11 @@ function needsNothing(node: TicketsState, now: Instant): boolean {
   return true
 }
 
-/** An earlier view still holds the quorum lease at the witness (SPEC VL7). */
+/**
+ * Whether the witness still shows the quorum lease as held by an earlier view that shares a member with this
+ * one. This view has a majority and does not need the lease, so it asks the witness to free that lease (SPEC
+ * VL7).
+ */
 function isQuorumLeaseToRelease({ witness, self }: TicketsState, { ring, members }: View): boolean {
   const holder = witness.watches.get(quorumLease(self.site))?.lease?.holder
   if (holder?.kind !== "view" || sameRing(holder.ring, ring)) return false
@@ -185,13 +204,15 @@ function isQuorumLeaseToRelease({ witness, self }: TicketsState, { ring, members
 
 /** True if no site relies on the witness's vote, or soon will, so that any site can get it immediately. */
 function isAtRest(node: TicketsState, state: TicketState, now: Instant): boolean {
+  // The witness has no vote for a ticket of one site, or for one whose voters do not include it.
   if (!needsTicket(node, state.ticket)) return true
   if (!witnessVotes(node, state)) return true
   const name = ticketLease(state.ticket)
   const lease = node.witness.watches.get(name)?.lease
   // The lease has not been seen yet.
   if (lease === undefined) return false
-  // At a standby site: the lease is free, and the holder is heard and does not say that it uses the vote.
+  // At a standby site: the lease is free, the holder was seen lately (`otherSeen`), and no site that is heard
+  // says that it uses the vote (`woken`).
   if (!holdsTicket(node, state, now)) {
     const isFree = lease.holder === undefined || waitedOut(node, name, now) !== undefined
     const { otherSeen } = state

@@ -5,8 +5,9 @@
  * Sites share no ring. Each site's coordinator (Pacemaker's DC) sends to all nodes of the others, and any
  * message may be lost or late. A site holds a ticket while a majority of the voters votes for it at one
  * epoch, which is like a Raft term. The three kinds of message carry different weight:
- * - Heartbeats, and the silence when they stay away, only tell a site when a claim is worth trying. Silence
- *   never frees a vote, so a wrong suspicion makes no second holder.
+ * - Heartbeats, and the silence when they stay away, decide nothing about who holds a ticket. They tell a
+ *   site when a claim is worth trying. Silence never frees a vote, so a wrong suspicion makes no second
+ *   holder.
  * - A granted vote is timed from when its request was first sent, so a late answer gives no extra time.
  * - A release frees this site's vote early. The holder sends it only after all its members have stopped
  *   counting the votes, and it names the epoch, so a late one cannot free a newer vote. If it is lost, the
@@ -14,6 +15,7 @@
  *
  * Names that are stored or sent: `pledge` is a site's vote, `unpledge` frees it, and `mandate` is a ticket. A
  * `view` is a membership, and `order` sends a message to all its members in the ring's total order.
+ * `heardEpoch` is the highest epoch that the site has heard of, which its next claim exceeds.
  */
 
 import {
@@ -39,7 +41,10 @@ import { boundTo, updateTicket } from "../site-vote.ts"
 import type { RemoteSite, TicketsState, TicketsStep } from "../state.ts"
 import { countVote, holdsTicket } from "../votes.ts"
 
-/** Any frame from a node of another site shows that the site is reachable. */
+/**
+ * Any frame from a node of another site shows that the site is reachable. After a silence, what it said about
+ * its votes is out of date until its next heartbeat (`reported`).
+ */
 export function noteSite(step: TicketsStep, from: NodeId): void {
   const { node, now } = step
   const peer = node.peers.get(from)
@@ -51,7 +56,10 @@ export function noteSite(step: TicketsStep, from: NodeId): void {
   node.sites = withEntry(node.sites, site.site, { ...site, ...since, heard: now, silent: false })
 }
 
-/** Reads from a heartbeat which site the sender has voted for, for each ticket, and for how much longer. */
+/**
+ * Reads from a heartbeat which site the sender has voted for, for each ticket, and for how much longer.
+ * `held` says that the sender holds the ticket itself.
+ */
 export function boundElsewhere(
   { node, now }: TicketsStep,
   { bound = [], tickets: reported }: SiteMessage & { readonly kind: "heartbeat" },
@@ -87,6 +95,7 @@ export function boundHere({ node, now }: TicketsStep): readonly (readonly [numbe
 export function onAnswer(step: TicketsStep, message: SiteMessage & { readonly kind: "pledge-answer" }): void {
   const { node, now } = step
   // The voter knows that the previous epoch was released with all services stopped, which spares the fencing.
+  // That is a fact about the past, so it stays true however late the answer is.
   if (message.followsRelease === true)
     updateTicket(node, message.ticket, ({ releasedEpoch }) => ({
       releasedEpoch: epoch(Math.max(releasedEpoch, message.epoch - 1)),
@@ -94,12 +103,14 @@ export function onAnswer(step: TicketsStep, message: SiteMessage & { readonly ki
   if (message.granted) return countVote(step, message.ticket, message.id, message.epoch)
   log(step, "debug", "pledge-refused", { ticket: message.ticket, reason: message.reason })
   const state = node.tickets.get(message.ticket)
-  // A holder has its majority without this voter, and keeps its epoch. Under a forced quorum it has only its
-  // own vote, and does claim again above the voter's epoch (SPEC FQ3).
+  // A holder has its majority without this voter, and keeps its epoch. But if an operator has forced quorum,
+  // the site holds the ticket by its own vote alone. It then claims again above the voter's epoch, to regain
+  // a real majority (SPEC FQ3).
   if (state === undefined || (holdsTicket(node, state, now) && !isForced(node))) return
   updateTicket(node, message.ticket, () => ({
     heardEpoch: epoch(Math.max(state.heardEpoch, message.known)),
-    // Start again at a higher epoch, unless this is a late refusal of an earlier claim.
+    // Epoch 0 means no claim, so the next round starts one at a higher epoch. A late refusal of an earlier
+    // claim ends nothing.
     ...(message.reason === "epoch-too-low" && message.epoch === state.epoch
       ? { epoch: epoch(0), nextClaim: now }
       : {}),
@@ -107,8 +118,9 @@ export function onAnswer(step: TicketsStep, message: SiteMessage & { readonly ki
 }
 
 /**
- * The holder gave the ticket up, so this site's vote is free again. If the holder named this site, it
- * may claim at once.
+ * The holder gave the ticket up, so this site's vote is free again. If the holder named this site as `next`,
+ * this site may claim at once: it forgets that it saw a holder, and ends any pause. It still needs a
+ * majority. `stopped` says that no node can still run the ticket's services.
  */
 export function onReleased(
   step: TicketsStep,
@@ -119,13 +131,17 @@ export function onReleased(
   forgetBound(node, ticket, site)
   if (next === node.self.site)
     updateTicket(node, ticket, () => ({ otherSeen: undefined, holdOff: undefined, nextClaim: now }))
-  // The vote belongs to the whole site, so the coordinator frees it through the ring, once for each release.
+  // The vote belongs to the whole site, so the coordinator frees it through the ring. `beginAct` is false if
+  // that is under way already. Without a quorate coordinator, the vote just expires.
   if (node.view?.coordinator !== node.self.id || !hasQuorum(node, now)) return
   if (beginAct(node, `unpledge:${ticket}:${endedEpoch}`))
     order(step, { kind: "unpledge", ticket, site, epoch: endedEpoch, stopped, next: undefined })
 }
 
-/** Votes that were bound to a site that gave up are free, whatever the last heartbeats said. */
+/**
+ * Votes that were bound to a site that gave up are free, whatever the last heartbeats said. This changes only
+ * this node's picture of the other voters, by which it chooses when to claim.
+ */
 function forgetBound(node: TicketsState, ticket: Ticket, to: SiteId): void {
   for (const other of node.sites.values()) {
     if (other.bound.get(ticket)?.site !== to) continue
@@ -148,7 +164,10 @@ export function nextSiteWork(node: TicketsState): Instant | undefined {
   return next
 }
 
-/** A shorter silence raises no event, because events from both sites page as a cut WAN at once. */
+/**
+ * A shorter silence raises no event. When both sites report each other as unreachable, operators are paged at
+ * once for a cut WAN, and a brief outage is not worth that.
+ */
 const reportedSilenceMin = millis(1_500)
 
 /**
