@@ -4,8 +4,9 @@
  * When too many voters are lost, the survivors have no quorum and cannot tell dead nodes from a partition. An
  * operator can: the command asserts that all absent nodes are powered off, and the survivors then act without
  * their votes. It serves the purpose of lowering `expected_votes` in Corosync. The node that takes the
- * command is the *anchor*. Only a membership that contains it is forced, and the force ends when enough
- * voters are back (`end.ts`) or the anchor restarts (`undo.ts`).
+ * command is the *anchor*. Only a membership that contains it is forced. The force ends when enough voters
+ * are back (`end.ts`). It is undone when the anchor restarts, or a named node shows that it ran all along
+ * (`undo.ts`).
  *
  * A force is only as safe as the assertion. If a named node still runs a service, that service may be active
  * twice until the two sides hear of each other (`notices.ts`, `at-witness.ts`). So this file refuses whatever
@@ -43,6 +44,7 @@ export function onForceCommand(step: ServiceStep, request: number, command: Forc
 function resultOf(step: ServiceStep, { off, isTrial }: ForceCommand): CommandResult {
   const { node, now } = step
   const { self } = node
+  // This node's membership contains an anchor already.
   if (isForced(node)) return { kind: "done", message: "quorum is already forced", isUnchanged: true }
   const refusal = refusalOf(node, off, now)
   if (refusal !== undefined) return refusal
@@ -52,6 +54,7 @@ function resultOf(step: ServiceStep, { off, isTrial }: ForceCommand): CommandRes
   // The absent nodes may have reached epochs that this node has never seen. The forced state must outrank
   // them, and also an earlier force that this node obeys. `epochLeap` is a generous margin for that.
   const forcedEpoch = epoch(Math.max(node.ordered.voiceEpoch, node.forced?.force.epoch ?? 0) + epochLeap)
+  // This node now tells all peers of the force, and forms a new membership, which is forced (`notices.ts`).
   obey(step, { id, anchor: self.id, site: self.site, off, epoch: forcedEpoch, at: node.wall }, now)
   const message = `quorum is forced on ${self.name}, without ${namesOf(node, off)}`
   report(step, "quorum-forced", self.site, message)
@@ -61,12 +64,15 @@ function resultOf(step: ServiceStep, { off, isTrial }: ForceCommand): CommandRes
 /** In ms. A node that was heard this recently is not taken to be off. */
 const silenceMin = 5_000
 
-/** The nodes that the command has to name. */
+/** The absent nodes that have been silent for long enough to be named in the command. */
 export function silentNodes(node: ServiceState, now: Instant): readonly NodeId[] {
   return absentNodes(node).filter((id) => silenceLeft(node, id, now) <= 0)
 }
 
-/** The peers that are neither in this membership nor in that of another site that is heard. */
+/**
+ * The peers that are neither in this membership nor in that of another site that is heard. The operator need
+ * not vouch for the members of such a site, because the notice of the force reaches them.
+ */
 function absentNodes(node: ServiceState): readonly NodeId[] {
   return [...node.peers.keys()].filter(
     (id) => !node.view?.members.includes(id) && !isPresentElsewhere(node, id),
@@ -85,7 +91,8 @@ function silenceLeft(node: ServiceState, id: NodeId, now: Instant): number {
 /** Why quorum cannot be forced without the nodes `off`; undefined if it can. */
 export function refusalOf(node: ServiceState, off: readonly NodeId[], now: Instant): Refusal | undefined {
   const { membership, leaving, durable } = node
-  // Who is absent is known only in a settled membership.
+  // Who is absent is known only while no new ring is forming. And a force would end with an agent that is
+  // shutting down (`leaving`).
   if (membership.kind !== "operational" || leaving !== "no")
     return refused("busy", "this node is joining or leaving a membership; try again in a moment")
   const absent = absentNodes(node)
@@ -113,6 +120,7 @@ export function refusalOf(node: ServiceState, off: readonly NodeId[], now: Insta
   const older = [...node.peers.keys()].filter((id) => mayBeOlder(node, id)).map((id) => nameOf(node, id))
   if (node.config.witness !== undefined && durable.state.isWitnessOlder) older.push("the witness")
   // An older agent would not yield when it returns, and an older witness would not tell it of the force.
+  // `isWitnessOlder` is stored from the witness's last reply, so it is known while the witness is down.
   if (older.length > 0)
     return refused(
       "older-agent",
@@ -124,7 +132,11 @@ export function refusalOf(node: ServiceState, off: readonly NodeId[], now: Insta
   return undefined
 }
 
-/** Without a session since this start, the stored list of older agents decides. */
+/**
+ * Whether the peer's protocol version may be below `forcesQuorum`, the first that knows forces. If it has not
+ * been heard since this agent started, the stored list of older agents decides. That list cannot know of a
+ * downgrade while the peer was absent, which is a known limit (SPEC FQ11.3).
+ */
 function mayBeOlder(node: ServiceState, id: NodeId): boolean {
   const version = versionWith(node.sessions, id)
   return version === undefined ? olderAgents(node).includes(id) : version < forcesQuorum
@@ -136,6 +148,7 @@ function mayBeOlder(node: ServiceState, id: NodeId): boolean {
  */
 function whyNeedless(node: ServiceState): string | undefined {
   const { view, witness, forced } = node
+  // Of the tickets that this site and others may hold, another site's heartbeats say that it holds one.
   for (const state of sharedTickets(node)) {
     const holder = holderHeard(node, state)
     if (holder !== undefined) return `site ${holder} is online and holds ticket ${state.ticket}`
@@ -143,9 +156,9 @@ function whyNeedless(node: ServiceState): string | undefined {
   // This node obeys a force whose anchor is not in its membership. It has yielded its quorum or its tickets,
   // whatever the votes say, so only a new force can help if that anchor is lost.
   if (forced !== undefined) return undefined
-  // The witness's vote is usable if the coordinator reaches it, this node can decrypt the operators' orders
-  // and the checkpoint (`memo`) stored there, and the witness is not refusing, distrusted or reporting a
-  // force.
+  // The witness's vote is usable if the coordinator reaches the witness, and this node can decrypt the
+  // operators' orders and the checkpoint (`memo`) stored there. Also, the witness must not be refusing claims
+  // (`reason`), be distrusted as replaced or rolled back (`quarantine`), or report a force (`forcedBy`).
   const hasWitness =
     node.config.witness !== undefined &&
     coordinatorUplink(node) === "ok" &&
@@ -154,6 +167,7 @@ function whyNeedless(node: ServiceState): string | undefined {
     (witness.reason ?? witness.quarantine ?? witness.forcedBy) === undefined
   const standing = view?.standing.kind
   const isQuorate = standing === "majority-alone" || (standing === "needs-witness" && hasWitness)
+  // `hasVoters`: this site, the sites that are heard and a usable witness are a majority for the ticket.
   return isQuorate && sharedTickets(node).every((state) => hasVoters(node, state, hasWitness))
     ? "enough voters answer, so nothing needs to be forced; quorumbeat status shows what the services wait for"
     : undefined

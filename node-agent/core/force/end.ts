@@ -11,6 +11,9 @@
  *    acknowledged write) that the site has made at its current ticket epoch, it is a majority of the ticket's
  *    voters.
  *
+ * So that services can still start afterwards, enough voters must also answer for each ticket that the site
+ * may hold but does not.
+ *
  * The coordinator then sends `unforce` in the ring's total order. From that moment it stores new decisions at
  * the voters first, so that none escapes the second condition. Each member stores the outcome before the
  * message is delivered. Until then a restart undoes the force (`undo.ts`). The *anchor* is the node that took
@@ -45,7 +48,8 @@ export function sharedTickets(node: ServiceState): readonly TicketState[] {
 
 /**
  * Whether this site, the other sites that are heard and could be quorate, and the witness if it answers, are
- * a majority of the ticket's voters.
+ * a majority of the ticket's voters. This is an estimate, which assumes that the other sites reach the
+ * witness if this one does. It grants nothing, so an error can only leave a service waiting for votes.
  */
 export function hasVoters(node: ServiceState, { ticket }: TicketState, hasWitness: boolean): boolean {
   const voting = otherSitesOf(node, ticket).filter((site) => {
@@ -55,23 +59,25 @@ export function hasVoters(node: ServiceState, { ticket }: TicketState, hasWitnes
   return winsTicket(node.config, ticket, [node.self.site, ...voting], hasWitness)
 }
 
-/** Orders the end of the force once both conditions above hold. */
+/** Orders the end of the force once the conditions above hold. */
 export function completeIfDue(step: ServiceStep): void {
   const { node, now } = step
   const { view } = node
-  // There is no force, or its end is already on its way.
+  // `decidesAlone` is true in a forced membership (`view`) until the end of the force is ordered.
   if (view === undefined || !decidesAlone(node)) return
-  // Only the coordinator decides, and only while it may act.
+  // Only the coordinator decides, and only while it has quorum and no change of ring, role or grant is under
+  // way (`isDriving`).
   if (!isDriving(node) || !hasQuorum(node, now)) return
-  // Quorum still depends on the force.
+  // Counted by real votes only, the membership has no quorum now.
   if ((votedQuorumUntil(node) ?? now) <= now) return
   // An in-sync set or an assignment is ordered but not delivered, so the checks below would miss it.
   if (view.settling.size + view.assigning.size > 0) return
   // A ticket still depends on the force.
   if (!hasVotedTickets(step)) return
-  // The witness does not have the current state yet. A majority needs no memo, because it shares a node with
-  // any later quorate membership.
+  // The memo at the witness differs from the one for the current state. A majority needs no memo, because it
+  // shares a node with any later quorate membership.
   if (view.standing.kind === "needs-witness" && view.memo.stored?.text !== memoText(node, [])) return
+  // `beginAct` marks the message as under way, which ends `decidesAlone` at once.
   if (beginAct(node, "unforce")) order(step, { kind: "unforce" })
 }
 
@@ -79,17 +85,21 @@ export function completeIfDue(step: ServiceStep): void {
 export function hasVotedTickets(step: ServiceStep): boolean {
   const { node, now } = step
   const { failures, reason, lastReply = 0 } = node.witness
-  // Only a reply since the force began shows that the witness is back.
+  // Only a reply since the force began shows that the witness is back. No post may have failed since, and the
+  // witness must have no `reason` to refuse claims.
   const doesWitnessAnswer = failures === 0 && reason === undefined && lastReply > (node.forced?.since ?? now)
   return sharedTickets(node).every((state) => {
-    // Not held here: the site must not be about to claim it by force, and an ordinary claim must be possible.
-    // Otherwise the ticket's services could not start once the force has ended.
+    // Not held here. If the site is about to ask for the ticket (`wantsToClaim`), the force stays until it
+    // has it. And an ordinary claim must be possible, or the ticket's services could not start once the force
+    // has ended. The witness counts only if it may give this site its vote (`witnessInReach`).
     if (!holdsTicket(node, state, now))
       return (
         !wantsToClaim(step, state) && hasVoters(node, state, doesWitnessAnswer && witnessInReach(step, state))
       )
-    // Held here: real votes must be a majority, and the voters must have the in-sync sets made under this
-    // grant.
+    // Held here, perhaps only by the force. The unexpired votes at the current epoch must be a majority:
+    // those of the sites (`votesStatus`) and that of the witness. And a majority must have stored each
+    // in-sync set that this site has made at that epoch (`isOfThisGrant`). A set from an earlier epoch or
+    // another site is not waited for, because an ordinary holder also begins with such a set.
     const vote = state.votes.get(witnessVoter)
     const hasWitness = vote?.epoch === state.epoch && vote.until > now
     const areSetsStored = replicatedOn(node, state.ticket).every((service) => {
@@ -102,7 +112,10 @@ export function hasVotedTickets(step: ServiceStep): boolean {
   })
 }
 
-/** From this write on, a restart no longer undoes the force. Returns undefined if there is no force. */
+/**
+ * Stores the outcome, and deletes the state that a restart would go back to (`beforeForce`). So from this
+ * write on, a restart no longer undoes the force. Returns the write's number; undefined: there is no force.
+ */
 export function storeOutcome(step: ServiceStep, outcome: ForceOutcome): number | undefined {
   const id = step.node.forced?.force.id
   return id === undefined ? undefined : persist(step, { beforeForce: undefined, pastForce: { id, outcome } })
@@ -110,7 +123,8 @@ export function storeOutcome(step: ServiceStep, outcome: ForceOutcome): number |
 
 /**
  * Ends the force on a node outside the forced membership, which gets no ordered message. The caller has
- * learned the outcome from a peer or the witness (`notices.ts`).
+ * learned the outcome from a peer or the witness (`notices.ts`). Either the force was completed, or it was at
+ * another site, so this node has nothing to undo. `forgetHeld` makes it stop obeying the force.
  */
 export function dropForce(step: ServiceStep, outcome: ForceOutcome): void {
   storeOutcome(step, outcome)

@@ -13,12 +13,15 @@
  * - If it was said to be off, but ran and acted all along, it *refutes* the force. The forced side stops its
  *   services, restarts, and discards what it decided (`undo.ts`).
  *
- * There are two exceptions. Of two forces, one has to prevail (`outcomeOf`, `mayYield`). And a node that
- * hears a third site hold a ticket does not yield, and leaves the answer to that site.
+ * There are three exceptions. A node that knows the force to be over, such as its restarted anchor, says so
+ * instead. Of two forces, a forced membership refutes the later one, but a node that merely obeys the earlier
+ * one switches to the later. And a node that hears a third site hold a ticket does not yield, and leaves the
+ * answer to that site.
  *
  * A force has far higher epochs, which would displace the state of a side that ran all along. So a node that
  * was said to be off (it is listed in `off`) is `unmet` until it has yielded, and exchanges only messages
- * about the force with this node. Ages are durations, so no clocks are compared.
+ * about the force with this node. An agent that is too old to answer is let in regardless (`tickForce`). Ages
+ * are durations, so no clocks are compared.
  *
  * This ends a split brain after a false assertion, but cannot prevent it. `overlap.ts` raises the alert.
  * `node.forced` is the force that this node obeys, and `isForced` says that its membership has the anchor.
@@ -62,6 +65,7 @@ type Assertion = Omit<Force, "epoch" | "at">
 export function tickForce(step: ServiceStep): void {
   const { node, now } = step
   const { forced } = node
+  // Passes the alert about an earlier overlap on to nodes that do not have it yet.
   repeatForceNews(step)
   if (forced === undefined) {
     // When this node last acted is its evidence against a force that it hears of later.
@@ -74,11 +78,13 @@ export function tickForce(step: ServiceStep): void {
     if (forced.undoneBy <= node.durable.written) restart(step)
     return
   }
+  // Orders the end of the force if ordinary votes are enough again (`end.ts`).
   completeIfDue(step)
   if (forced.nextNotice > now) return
-  // An older agent can neither yield nor refute, so it would stay cut off for ever. It is let in, and the
-  // forced epochs prevail, even if it ran all along. The command is refused while such an agent is known, so
-  // this needs a downgrade of an absent node (SPEC FQ11.3).
+  // An agent whose protocol version is below `forcesQuorum` can neither yield nor refute, so it would stay
+  // cut off for ever. It is let in, and the forced epochs prevail, which stops its services even if it ran
+  // all along. That is a known limit. The command is refused while such an agent is known, so it takes the
+  // downgrade of an absent node (SPEC FQ11.3). A node whose version is unknown stays cut off.
   const unmet = forced.unmet.filter((id) => (versionWith(node.sessions, id) ?? forcesQuorum) >= forcesQuorum)
   updateHeld(node, { unmet, nextNotice: after(now, noticeInterval) })
   for (const id of node.peers.keys()) sendNotice(step, id)
@@ -89,8 +95,9 @@ export function nextForceWork({ forced }: ServiceState): Instant | undefined {
 }
 
 /**
- * Whether this node has quorum, and its site holds a ticket or has a binding vote for a site that may. A
- * ticket that only this site may hold counts as held.
+ * Whether this node has quorum, and its site holds a ticket or has given a vote that still binds it
+ * (`boundTo`), on which a holder may rely. A ticket that only this site may hold counts as held. Tickets that
+ * only other sites may hold are *foreign*, and do not count.
  */
 function isActing(node: ServiceState, now: Instant): boolean {
   if (!hasQuorum(node, now)) return false
@@ -122,6 +129,7 @@ export function onNotice(step: ServiceStep, from: NodeId, { force, age }: Notice
     if (past !== undefined) return sendForceMessage(step, from, { kind: "force-over", ...past })
     // This node neither refutes nor yields, so the sender stays cut off from it and keeps asking.
     if (!mayYield(node, force, since)) return
+    // Both calls only raise an alert, if this node ran services or acknowledged writes during the force.
     reportOverlap(step, force, since)
     if (force.off.includes(node.self.id)) reportWritesSince(step, force, since)
     obey(step, force, since)
@@ -133,7 +141,8 @@ export function onNotice(step: ServiceStep, from: NodeId, { force, age }: Notice
 
 /**
  * The outcome of a force that this node does not obey. Refutes the force, and stores that, if this node ran
- * all along. Undefined: as far as this node knows, the force stands.
+ * all along. Undefined: as far as this node knows, the force stands. `since` is the start of the force on
+ * this node's clock, and is late by the notice's time in transit.
  */
 export function outcomeOf(
   step: ServiceStep,
@@ -145,12 +154,14 @@ export function outcomeOf(
   const { pastForce } = node.durable.state
   // The outcome is known already.
   if (pastForce?.id === id) return pastForce
-  // This node is the anchor and does not know the force, so it has restarted since.
+  // This node is the anchor and does not know the force, so it has restarted since. A force is kept in memory
+  // only, and *lapses* with that restart.
   if (anchor === self.id) return { id, outcome: "lapsed" }
   // Of two forced sides, the earlier one continues. If they began within the delay of a notice, each may
   // refute the other, and both stop. Any other node refutes only if it was said to be off, but it or a fellow
-  // member was running before the force began (`runningSince`), and it has acted since about then
-  // (`actedAt`).
+  // member was running before the force began (`runningSince`), and it has acted since then (`actedAt`).
+  // Because `since` may be late, acting up to `delayMax` earlier counts too. A needless refutation stops the
+  // forced side, and gives this node no right that it did not have.
   const ranAllAlong = isForced(node)
     ? forced !== undefined && forced.since < since
     : off.includes(self.id) && runningSince < since && actedAt !== undefined && actedAt > since - delayMax
@@ -165,10 +176,13 @@ export function outcomeOf(
 /** Whether this node may obey a force that it cannot refute. */
 function mayYield(node: ServiceState, { site }: Force, since: Instant): boolean {
   // A later force replaces an earlier one: the operator has repeated the command, because the first anchor is
-  // lost. A member of a forced membership keeps its own force.
+  // lost. A member of a forced membership keeps its own force. It gets here only if the other force is no
+  // later than its own, and then the other side answers this node's notices with a refutation.
   if (node.forced !== undefined) return !isForced(node) && node.forced.since < since
   // If a site other than the forced one is heard to hold a ticket, that site refutes or yields first. By
   // yielding now, this node would pass the forced epochs on to it, and stop a holder that ran all along.
+  // `sharedTickets` are those that this site and others may hold, and `holderHeard` is the other site whose
+  // heartbeats say that it holds one.
   return sharedTickets(node).every((state) => (holderHeard(node, state) ?? site) === site)
 }
 
@@ -186,11 +200,13 @@ export function reportOverlap(step: ServiceStep, { id, site, anchor, off }: Asse
  */
 export function obey(step: ServiceStep, force: Force, since: Instant): void {
   hold(step, force, since)
-  // The votes that this site has collected may outlast the force, and must not count again after it.
-  // `givenUp` makes all votes up to that epoch void.
+  // `hold` has made this the force that the node obeys, so `yieldsTicket` is now true for the tickets that a
+  // forced other site may hold. The votes that this site has collected for them may outlast the force, and
+  // must not count again after it. `givenUp` makes all votes up to that epoch void.
   for (const { ticket, epoch: ticketEpoch, givenUp } of sharedTickets(step.node))
     if (yieldsTicket(step.node, ticket) && ticketEpoch > givenUp)
       updateTicket(step.node, ticket, () => ({ epoch: epoch(0), givenUp: ticketEpoch }))
+  // Whether a membership is forced is decided when it forms, so a new one is formed.
   if (force.site === step.node.self.site) enterGather(step, "quorum-forced", undefined)
 }
 
@@ -210,8 +226,9 @@ export function onForceOver(step: ServiceStep, { id, outcome }: PastForce): void
     if (isHere) enterGather(step, "force-ended", undefined)
     return
   }
-  // The force of this site was refuted or has lapsed, so others may be acting. This node stops its services,
-  // and cuts itself off from all peers until the restart has removed the forced state.
+  // The force of this site was refuted or has lapsed, so others may be acting. This node tells its peers, and
+  // stops each service whose assignment it still follows (`isFollowed`). It then marks all peers as `unmet`,
+  // so that the forced state reaches none of them before the restart has removed it.
   for (const peer of node.peers.keys()) sendForceMessage(step, peer, { kind: "force-over", id, outcome })
   for (const activation of node.activations.values())
     if (isFollowed(activation)) giveUp(step, activation, `the forced quorum is ${outcome}`)
