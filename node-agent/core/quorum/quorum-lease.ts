@@ -37,8 +37,9 @@ import { waitedOut } from "./watch.ts"
 import type { SentDocument } from "./witness-state.ts"
 
 /**
- * Stores an epoch of the quorum lease unless it is stored already. Returns the write that has to be on
- * the disk before the epoch is used; undefined: it is there.
+ * Stores an epoch of the quorum lease unless it is stored already. Returns the number of the write while it
+ * is not on the disk yet. Only the assignment of a service waits for that write (`delivery.ts`). It carries
+ * the epoch to the service, and no assignment after a restart may have a lower one.
  */
 export function storeQuorumEpoch(step: QuorumStep, voice: Epoch): number | undefined {
   const { node } = step
@@ -57,11 +58,12 @@ export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseCl
   const { node, now } = step
   // A majority does not need the vote, and it would not be enough for a minority.
   if (view.standing.kind !== "needs-witness") return undefined
-  // An operator has forced quorum on another node of this site.
+  // The witness has reported that an operator forced quorum on a node of this site outside this view.
   if (yieldsQuorumLease(node)) return undefined
-  // The members have just started, so they first give such a forced node time to reach the witness.
+  // The view is *cold*: no member has had quorum since its agent started. An absent node may have been forced
+  // while they were off, so the witness must first answer for long enough to have heard from that node.
   if (isColdHalf(node) && mayBeForcedElsewhere(node, now)) return undefined
-  // This node could not decrypt the memo, so it leaves the lease to nodes that can.
+  // This node could not decrypt the memo, so until `retryAt` it leaves the lease to nodes that can.
   if (view.memo.missing !== undefined && view.memo.missing.retryAt > now) return undefined
   const name = quorumLease(node.self.site)
   const seen = node.witness.watches.get(name)
@@ -76,10 +78,12 @@ export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseCl
     members: view.members,
     votes: votesOf(node.config, node.self.site, view.members),
     ownsService: step.above.isOwner(node),
+    // A forced quorum raises the epoch without the witness. The grant must then exceed that epoch.
     ...epochToExceed(node),
     ttl: node.config.timings.voiceTtl,
     seen: seen === undefined ? undefined : { epoch: seen.epoch, seq: seen.seq },
     waited: waitedOut(node, name, now),
+    // An unchanged memo is sent only if it `isStale`, which means that it has to be encrypted anew.
     memo: view.memo.stored?.text === text && !view.memo.stored.isStale ? undefined : { base, text },
   }
 }
@@ -100,12 +104,14 @@ export function quorumRelease(node: QuorumState, view: View, step: QuorumStep): 
   if (!holder.members.includes(node.self.id) || view.ring.sequence <= holder.ring.sequence) return undefined
   log(step, "debug", "voice-release", { held_by: ringKey(holder.ring) })
   const by = { kind: "view", ring: view.ring, members: view.members, majorityAlone: true } as const
+  // The flag `stopped` has a meaning only in the release of a ticket.
   return { kind: "release", name, epoch: watch.epoch, by, stopped: false }
 }
 
 /**
  * The witness has granted or renewed the lease in answer to the post `sent`, or has repeated that answer.
- * `until` is the time at which that post was first sent, plus the TTL.
+ * `until` is the time at which that post was first sent, plus the TTL. The caller has checked that the
+ * witness is the trusted one (`pin.ts`).
  */
 export function onQuorumLease(
   step: QuorumStep,
@@ -119,7 +125,7 @@ export function onQuorumLease(
   if (view === undefined || sent.ring === undefined || !sameRing(sent.ring, view.ring)) return
   // A forced quorum at this site has become known since the claim was sent.
   if (yieldsQuorumLease(node)) return
-  // The memo cannot be decrypted, so this view would act without knowing earlier decisions.
+  // The memo cannot be decrypted and may hold decisions that this view lacks, so the grant is not used.
   if (!admitMemo(step, answer.memo)) return
   // `renumbered`: an operator has accepted a replaced witness, which counts epochs from the start. If it
   // repeats the epoch that this view has announced (`quorateAt`) or holds, the new grant would pass for
@@ -130,8 +136,10 @@ export function onQuorumLease(
     return
   }
   const first = view.voice.grantedAt === undefined
-  // The lease was lost and granted again. Other views may have been quorate in between; their rights expired
-  // by this grant at the latest.
+  // Renewals keep the epoch, so another epoch means that the lease was lost and granted again. Other views
+  // may have been quorate in between; their rights expired by this grant at the latest. The epoch is taken
+  // even if it is lower, because a replaced witness counts from the start. While it differs from the
+  // announced epoch, the view has no quorum (`rights.ts`).
   const isBack = !first && answer.epoch !== view.voice.epoch
   // Replies may overtake each other. Both deadlines were granted to this ring, so the later one is valid.
   const deadline =
@@ -144,15 +152,16 @@ export function onQuorumLease(
       epoch: answer.epoch,
       grantedAt: isBack ? now : (view.voice.grantedAt ?? now),
       // `waitedOut` makes fencing delays count from this grant, because an earlier holder may have acted
-      // until then. A vacant lease, or one moved from a previous ring, needs no such delay: the rights of
-      // earlier owners expired with their rings. But this node does not know how another coordinator obtained
-      // an earlier grant, and a lease that a replaced witness reports as vacant may have been held at its
-      // predecessor. Both cases are treated as waited out.
+      // until then (case 3). In cases 1 and 2 no such delay is needed: the rights of earlier owners expired
+      // with their rings. Two more grants are treated like case 3. If the first answer is no fresh grant,
+      // this node does not know how the lease was obtained. And if a replaced witness was accepted
+      // (`believeFrom` is set), a lease that seems vacant may have been held at its predecessor.
       waitedOut: first
         ? sent.waited || answer.kind !== "granted" || node.witness.believeFrom !== undefined
         : isBack || view.voice.waitedOut,
     },
   }))
+  // This only starts the write. An assignment that uses the epoch waits for it.
   storeQuorumEpoch(step, answer.epoch)
   // The role was handed over before the grant arrived. The new coordinator claims and announces the grant
   // itself.
@@ -160,10 +169,12 @@ export function onQuorumLease(
   // The ring was left before the grant arrived. A message that is ordered now is delivered in the next view,
   // which got no grant (SPEC R14).
   if (node.ring !== undefined && !sameRing(node.ring.id, view.ring)) return
-  // Decisions of other views come first, because messages after the announcement have higher numbers
-  // and would replace them (SPEC R14).
+  // A memo that another view wrote is sent to the members now. It has to precede the announcement, because
+  // later messages have higher numbers and would replace its decisions (SPEC R14).
   noteStoredMemo(step, answer.memo)
   // Each grant is announced once, even one that an earlier coordinator obtained and announced too late.
+  // `beginAct` returns false while an announcement is on its way. If that one names another epoch, the answer
+  // to the next renewal gets here again.
   if (view.quorateAt === answer.epoch || !beginAct(node, "voice")) return
   order(step, { kind: "voice", epoch: answer.epoch })
   log(step, "info", "voice-granted", { epoch: answer.epoch, until: Math.round(elapsed(now, until)) })
@@ -171,7 +182,8 @@ export function onQuorumLease(
 
 /**
  * The token has brought the deadline of the grant that another member obtained for this view. `deadline` is
- * on this node's clock, and is no later than that member's own (SPEC L8).
+ * on this node's clock, and is no later than that member's own (SPEC L8). It replaces the known deadline: the
+ * token arrives in order, and a deadline that moves back only ends quorum sooner.
  */
 export function learnQuorumLease({ node, now }: QuorumStep, epoch: Epoch, deadline: Instant): void {
   const { view, ring } = node
