@@ -12,9 +12,10 @@
  * passed on as empty. Such a memo is marked `unopened`, so that a site which may need its content does not
  * use the witness's vote (`memo.ts`).
  *
- * Sealing does not keep the witness from withholding an envelope or returning an older one. Nodes trust it to
- * keep the latest memo, as they trust it to lend each vote once. And while a peer may run an older agent,
- * memos are clear, and the witness could forge them (`sealing.ts`).
+ * Sealing has two limits. It does not keep the witness from withholding an envelope or returning an older
+ * one. Nodes trust it to keep the latest memo, as they trust it to lend each vote once. And while a peer may
+ * run an older agent that cannot decrypt (`usesClearMemos`), memos are written and accepted in clear text, so
+ * the witness could read and forge them (`sealing.ts`).
  *
  * The host and the simulator pass each post (`Summary`) and each reply through here, outside the
  * deterministic core, so that neither the core nor the recordings of its inputs contain ciphertext. A claim
@@ -59,9 +60,13 @@ export interface EnvelopeKey {
   open(binding: Binding, sealed: string): string | undefined
 }
 
-/** The key that seals frames, and during a rotation the other one (SPEC KR10). */
+/**
+ * The first key is the one that also protects the ring's datagrams, and it alone seals. During a key rotation
+ * the other one follows, so that its envelopes still open (SPEC KR10).
+ */
 export type EnvelopeKeys = readonly [EnvelopeKey, ...EnvelopeKey[]]
 
+/** Seals the lists, the memos and the configuration (`registration`) of a post. All else stays readable. */
 export function sealSummary(node: QuorumState, [key]: EnvelopeKeys, clear: Summary): Summary {
   const summary = sealedLists.reduce((before, name) => sealList(node, key, before, name), clear)
   const { registration } = summary
@@ -105,6 +110,8 @@ function divided<Element>(elements: readonly Element[], count: number): readonly
 
 function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): LeaseClaim {
   if (claim.kind === "release" || claim.memo === undefined) return claim
+  // The witness stores the memo only if it still has version `base`, and gives it the next version. So that
+  // version can be authenticated in advance.
   const { base, text } = claim.memo
   // The label names the writer, so that a node which cannot open the memo can judge how old it is.
   const ring = claim.kind === "voice" ? claim.ring.sequence : 0
@@ -119,12 +126,14 @@ function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): Leas
     const length = text.length > sealedMemoCharactersMax ? text.length : 0
     return { ...claim, memo: { base, text: envelope(text, "").padEnd(length) } }
   }
-  // Memos are clear for now. A ticket's memo is sent as it is.
+  // A peer may run an older agent, so memos are clear. A ticket's memo is sent as it is.
   if (claim.kind !== "voice") return claim
-  // The site's memo gets an empty envelope that authenticates it. Older agents ignore the field, and a node
-  // that has switched to sealed memos already needs it (SPEC N5.3).
+  // The site's memo is a JSON object, and gets one more field: an envelope without content, which
+  // authenticates the clear text. Older agents ignore the field. A node that has switched to sealed memos
+  // already accepts clear text only with it (SPEC N5.3).
   const signed = `${text.slice(0, -1)},"seal":"${envelope("", text)}"}`
-  // Without room for that field, the memo goes as an older agent would send it.
+  // Without room for that field, the memo goes as an older agent would send it. A node that has switched then
+  // treats it as `unopened`, and does not use its content.
   return signed.length > memoBytesMax ? claim : { ...claim, memo: { base, text: signed } }
 }
 
@@ -145,6 +154,9 @@ export function openReply(node: QuorumState, keys: EnvelopeKeys, reply: Reply): 
   }
 }
 
+/**
+ * A list that does not open, or is clear text, gets an empty text. Lists are never accepted without proof.
+ */
 function openList(node: QuorumState, keys: EnvelopeKeys, { version, text }: Memo, name: SealedList): Memo {
   const envelope = parseEnvelope(text)
   const opened = envelope && open(keys, listBinding(node, name), envelope)
@@ -157,7 +169,9 @@ function openConfiguration(
   keys: EnvelopeKeys,
   { version, checksum, document: stored, label }: RegisteredConfiguration,
 ): RegisteredConfiguration {
-  // The reply has only the label, which shows whether the stored document is under a key that this node has.
+  // The reply has only the label, which names the key of the stored document. If this node lacks that key,
+  // `isStale` asks for the configuration to be posted again. A false label can only cause or omit such a
+  // post.
   if (stored === undefined) {
     const isStale = label !== undefined && keys.every((key) => labelOf(key) !== label)
     return { version, checksum, ...(isStale && { isStale }) }
@@ -168,18 +182,20 @@ function openConfiguration(
 }
 
 function openMemo(node: QuorumState, keys: EnvelopeKeys, name: LeaseName, { version, text }: Memo): Memo {
+  // The witness has no memo. Nothing can prove that, so this is the withholding that it is trusted not to do.
   if (text === "") return { version, text }
   const { clear, envelope } = partsOf(text)
   const acceptsClear = usesClearMemos(node)
   // An older agent may have written it, so it is taken without proof, as that agent would take it. Nothing in
   // a reply can put a node into this mode (`sealing.ts`).
   if (acceptsClear && clear !== undefined) return { version, text: clear }
-  // Clear text without proof is no longer accepted.
+  // Outside that mode, clear text without an authenticating envelope is not accepted.
   if (envelope === undefined) return { version, text: "", unopened: "clear" }
   const { label } = envelope
   const opened = open(keys, memoBinding(node, { name, version, label, signed: clear ?? "" }), envelope)
   // It is forged, or sealed with a key that this node lacks. `sealing.ts` decides whether that matters.
   if (opened === undefined) return { version, text: "", unopened: originOf(label) }
+  // The memo is authentic. It is stale if this node would write it in another form or with another key.
   const isStale = acceptsClear || clear !== undefined || opened.key !== keys[0]
   return { version, text: clear ?? opened.text, ...(isStale && { isStale }) }
 }
@@ -205,7 +221,11 @@ function open(
   return undefined
 }
 
-/** Who wrote a memo and when, according to its label. Nothing authenticates that if it does not open. */
+/**
+ * Who wrote a memo and when, according to its label. Nothing authenticates that if the memo does not open. A
+ * false label can make the memo seem obsolete or block the vote, but the witness could do as much by
+ * withholding the memo or the vote.
+ */
 function originOf(label: string): MemoOrigin {
   const [configuration = 0, ring = 0, node = 0, incarnation = 0] = label
     .split("-")
@@ -217,7 +237,10 @@ function labelOf({ name }: EnvelopeKey): string {
   return name.replace(".", "-")
 }
 
-/** Version and checksum follow from the content, and the core compares them with those of the reply. */
+/**
+ * The version and the checksum need no binding. They follow from the authenticated content, and the core
+ * compares them with those that the reply states.
+ */
 function documentBinding({ config }: QuorumState, label: string): Binding {
   return { purpose: "document", context: JSON.stringify([config.name, label]) }
 }

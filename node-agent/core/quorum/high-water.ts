@@ -25,13 +25,13 @@ import type { HighWaterMark, KnownMark } from "../step/replica.ts"
 import { type Step, withEntry } from "../step/step.ts"
 import type { QuorumState, QuorumStep, View } from "./state.ts"
 
-/** Reports and posts have room for the marks of this many services. */
+/** Reports and posts have room for the marks of this many services. Further marks are left out of them. */
 const marksMax = 32
 
 /**
- * Stores the mark if it is the highest of its service, or the highest that names this node (`own`), which
- * shows what this node's replica once had. Returns whether it is the new highest. `source` is where it came
- * from.
+ * Keeps two marks for each service, in memory and on disk: the `highest`, and the highest that names this
+ * node among those that had the data (`own`). The second shows what this node's replica once had. Returns
+ * whether `mark` is the new highest. `source` is where it came from.
  */
 export function learnMark(
   { node, effects }: Step,
@@ -50,7 +50,8 @@ export function learnMark(
 
 /**
  * Like `learnMark`, and passes a new highest mark on to the site. That is done on the ring, or by datagram
- * while a ring is forming or has a member whose version is from before marks (`sharesMarks`).
+ * while a ring is forming or has a member whose protocol version is below `sharesMarks`, the first with
+ * marks. Only a new highest mark is passed on, so marks do not circulate for ever.
  */
 export function shareMark(
   step: QuorumStep,
@@ -76,7 +77,10 @@ export function sendMark(
   }
 }
 
-/** Whether `mark` is of a later history than `other`, or further in the same one. */
+/**
+ * Whether `mark` is of a later history than `other`, or further in the same one. Within a history, the epoch
+ * of the primary's assignment is compared first, and then the offset in its log.
+ */
 export function isHigher(mark: HighWaterMark, other: HighWaterMark | undefined): boolean {
   return other === undefined || (mark.history - other.history || comparePositions(mark, other)) > 0
 }
@@ -89,28 +93,41 @@ export function markToSend(node: QuorumState, service: HighWaterMark["service"])
   return mark
 }
 
-/** Unknown services come last. They are kept, because this node's configuration may be rolled back. */
+/**
+ * The highest mark of each service. Services that are not in this node's configuration come last. They are
+ * included, because that configuration may be an outdated one from a backup.
+ */
 export function marksToSend(node: QuorumState): readonly HighWaterMark[] | undefined {
   if (node.highWater.size === 0) return undefined
   const services = new Set([...node.config.services.map(({ name }) => name), ...node.highWater.keys()])
   return [...services].flatMap((service) => markToSend(node, service) ?? []).slice(0, marksMax)
 }
 
-/** A node has sealed these marks, so they are valid even if the witness is not trusted. */
+/**
+ * Learns the marks in a reply. Their lists are decrypted already, and one that failed has an empty text. So a
+ * node has written each of these marks, and they are valid even if the witness is not trusted.
+ */
 export function noteWitnessMarks(step: QuorumStep, { marks = [] }: Reply): void {
   step.node.witness = { ...step.node.witness, marks }
   for (const mark of marksIn(marks)) shareMark(step, mark, "witness")
 }
 
-/** Each post offers the marks until a reply shows that the witness has stored them. */
+/**
+ * Each post offers all highest marks that this node knows, until a reply shows that the witness has stored
+ * them. They replace the witness's lists up to version `base`, which this node has merged into its own if it
+ * could decrypt them. Lists that others have added since then stay.
+ */
 export function marksToPost(node: QuorumState, view: View): Pick<Summary, "marks"> {
   const own = marksToSend(node)
   const { marks: stored } = node.witness
   // There is nothing to offer, or this node has not yet read what its post would replace.
   if (own === undefined || stored === undefined) return {}
-  // A stored list did not decrypt. This node may have been rolled back and lack the key of higher marks, so
-  // it replaces them only once a primary in this membership has made a mark.
+  // A stored list did not decrypt. This node may have been restored from a backup, and lack the key of higher
+  // marks. So it replaces that list only once a primary in this membership has made a mark. That primary has
+  // been promoted already, and its mark describes the data with which the service continues. Never replacing
+  // the list would stop all marks at the witness for good once a key is lost.
   if (stored.some(({ text }) => text === "") && !own.some((mark) => isOfCurrentPrimary(view, mark))) return {}
+  // A list that `isStale` is encrypted with another key than the current one, so its marks are posted again.
   const current = marksIn(stored.filter(({ isStale }) => isStale !== true))
   const isStored = (mark: HighWaterMark) =>
     current.some((each) => each.service === mark.service && !isHigher(mark, each))
