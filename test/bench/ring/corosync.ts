@@ -20,19 +20,15 @@ export interface CorosyncPlan {
 
 export const defaults: CorosyncPlan = { title: "Corosync, defaults", totem: "", link: "" }
 
-/**
- * Up to 16 nodes, the fastest timings that were stable for minutes under full load on two CPUs. With these, 30 nodes
- * form no ring there, so a larger ring gets a token as long as Quorumbeat's lease.
- */
+/** The fastest timings that were stable for minutes under full load on two CPUs: no membership lost or re-formed. */
 export function tuned(count: number): CorosyncPlan {
-  const token = count <= 3 ? 60 : count <= 16 ? 100 : 550
   const totem =
     count <= 3
-      ? "  token_retransmits_before_loss_const: 1\n  token_retransmit: 30\n  hold: 30\n"
-      : "  token_retransmits_before_loss_const: 2\n"
+      ? "  token: 60\n  token_retransmits_before_loss_const: 1\n  token_retransmit: 30\n  hold: 30\n"
+      : "  token: 100\n  token_retransmits_before_loss_const: 2\n"
   return {
-    title: `Corosync, token ${token}`,
-    totem: `  token: ${token}\n${totem}  token_coefficient: 0\n`,
+    title: `Corosync, token ${count <= 3 ? 60 : 100}`,
+    totem: `${totem}  token_coefficient: 0\n`,
     link: "    knet_ping_interval: 200\n    knet_ping_timeout: 1000\n",
   }
 }

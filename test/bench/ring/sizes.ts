@@ -88,11 +88,19 @@ export async function quorumbeatSizes(bench: Bench): Promise<void> {
 /** Kills where timings are not tuned: its time-outs grow with the ring, with 30 nodes a kill takes most of a minute. */
 const slowRepeats = (count: number): number => (count > 8 ? 1 : 3)
 
+/** On two cores, 16 tuned nodes are stable. 30 form no ring, even with a token of 550 ms. */
+const tunedNodesPerCore = 8
+
 export async function corosyncSizes(bench: Bench): Promise<void> {
   for (const planOf of [() => defaults, tuned]) {
     heading(bench, planOf(bench.sizes[0] ?? 3).title.replace(/token \d+$/, "tuned"))
     let smallest: Measured | undefined
     for (const count of bench.sizes) {
+      const cores = Math.ceil(count / tunedNodesPerCore)
+      if (planOf === tuned && cores > availableParallelism()) {
+        bench.say(`  ${String(count).padStart(5)}   not run: needs ${cores} cores`)
+        continue
+      }
       const plan = planOf(count)
       const repeats = planOf === tuned ? bench.repeats : Math.min(bench.repeats, slowRepeats(count))
       const pace = { repeats, settle: 5_000, steady: 10_000, rest: 1_500, cycle: 1_000 }
