@@ -2,20 +2,25 @@
  * Encrypts what a node leaves at the witness, and decrypts what comes back (SPEC K12, LC28, VL9).
  *
  * Nodes use the witness as a mailbox for nodes that they cannot reach. It keeps the configuration (the
- * *document*), checkpoints of decisions that belong to a lease (*memos*), and lists of database positions
- * (`marks`) and of operators' standing `orders`. The witness is trusted to vote, but not to read these or to
- * make them up. So each is *sealed* in an *envelope*: a clear label, and authenticated ciphertext under a key
- * derived from the ring key, which the witness never has.
+ * *document*), and lists of database positions (`marks`) and of operators' standing `orders`. With each of
+ * its votes (a *lease*) it keeps a *memo*, which tells the next holder what the previous one decided. The
+ * witness must not read these or make them up. So each is *sealed* in an *envelope*: a clear label, and
+ * authenticated ciphertext under a key derived from the ring key, which the witness never has.
  *
  * The cluster's name is authenticated too, and for a memo its lease and version, so an envelope does not open
- * in another place. What does not open is never used: a configuration is refused, and a list or memo is
- * passed on as empty. Such a memo is marked `unopened`, so that a site which may need its content does not
- * use the witness's vote (`memo.ts`).
+ * in another place. What does not open is never used. A configuration is refused, and a list is passed on as
+ * empty, which adds nothing to what the node knows. A memo is passed on as empty and marked `unopened`. If it
+ * belongs to the site's quorum and may hold decisions that the node lacks, the site does not use the
+ * witness's vote (`memo.ts`). If it belongs to a ticket, the witness does not count as having said which
+ * replicas are in sync.
  *
- * Sealing has two limits. It does not keep the witness from withholding an envelope or returning an older
- * one. Nodes trust it to keep the latest memo, as they trust it to lend each vote once. And while a peer may
- * run an older agent that cannot decrypt (`usesClearMemos`), memos are written and accepted in clear text, so
- * the witness could read and forge them (`sealing.ts`).
+ * Sealing does not keep the witness from withholding an envelope or returning an older one. An older
+ * configuration or list replaces nothing newer that a node knows. For memos, safety rests on trust: the
+ * witness must return the latest one, just as it must lend each vote to one holder at a time.
+ *
+ * There is one exception to sealing. While a peer may run an older agent that cannot decrypt
+ * (`usesClearMemos`), memos are written and accepted in clear text, so the witness could read and forge them
+ * (`sealing.ts`).
  *
  * The host and the simulator pass each post (`Summary`) and each reply through here, outside the
  * deterministic core, so that neither the core nor the recordings of its inputs contain ciphertext. A claim
@@ -82,8 +87,10 @@ export function sealSummary(node: QuorumState, [key]: EnvelopeKeys, clear: Summa
 }
 
 /**
- * Seals a list, in several parts if one envelope is too small. A list that still does not fit is left out,
- * which is like a lost post: the witness keeps the previous list, and nodes still tell each other directly.
+ * Seals a list, in several parts if one envelope is too small. Each part is a JSON array of its own. The
+ * witness returns the parts as separate lists, and readers merge all lists, so nothing is reassembled (SPEC
+ * W29.4). A list that still does not fit is left out, which is like a lost post: the witness keeps the
+ * previous list, and nodes still tell each other directly.
  */
 function sealList(node: QuorumState, key: EnvelopeKey, summary: Summary, name: SealedList): Summary {
   const list = summary[name]
@@ -129,8 +136,8 @@ function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): Leas
   // A peer may run an older agent, so memos are clear. A ticket's memo is sent as it is.
   if (claim.kind !== "voice") return claim
   // The site's memo is a JSON object, and gets one more field: an envelope without content, which
-  // authenticates the clear text. Older agents ignore the field. A node that has switched to sealed memos
-  // already accepts clear text only with it (SPEC N5.3).
+  // authenticates the clear text. Older agents ignore the field. A node that has already switched to sealed
+  // memos needs the field to accept the clear text (SPEC N5.3).
   const signed = `${text.slice(0, -1)},"seal":"${envelope("", text)}"}`
   // Without room for that field, the memo goes as an older agent would send it. A node that has switched then
   // treats it as `unopened`, and does not use its content.
@@ -182,7 +189,7 @@ function openConfiguration(
 }
 
 function openMemo(node: QuorumState, keys: EnvelopeKeys, name: LeaseName, { version, text }: Memo): Memo {
-  // The witness has no memo. Nothing can prove that, so this is the withholding that it is trusted not to do.
+  // The witness says that it has no memo. Nothing can prove that, so the node has to trust it.
   if (text === "") return { version, text }
   const { clear, envelope } = partsOf(text)
   const acceptsClear = usesClearMemos(node)
@@ -195,7 +202,8 @@ function openMemo(node: QuorumState, keys: EnvelopeKeys, name: LeaseName, { vers
   const opened = open(keys, memoBinding(node, { name, version, label, signed: clear ?? "" }), envelope)
   // It is forged, or sealed with a key that this node lacks. `sealing.ts` decides whether that matters.
   if (opened === undefined) return { version, text: "", unopened: originOf(label) }
-  // The memo is authentic. It is stale if this node would write it in another form or with another key.
+  // The memo is authentic. That includes clear text, because its envelope has just authenticated it. The memo
+  // is stale if this node would write it in another form or with another key.
   const isStale = acceptsClear || clear !== undefined || opened.key !== keys[0]
   return { version, text: clear ?? opened.text, ...(isStale && { isStale }) }
 }
@@ -247,7 +255,8 @@ function documentBinding({ config }: QuorumState, label: string): Binding {
 
 /**
  * No version is authenticated. Nodes keep the newest mark or order that they know, so a replayed list
- * displaces nothing.
+ * displaces nothing. A node that was itself rolled back may learn only old entries from a replay. It then
+ * knows no less than if the witness had withheld the list, until another node tells it more (SPEC W29.3).
  */
 function listBinding({ config }: QuorumState, name: SealedList): Binding {
   return { purpose: "memo", context: JSON.stringify([config.name, name]) }

@@ -2,9 +2,9 @@
  * Raises and ends two alerts about a service with replicas at several sites:
  *
  * - *Exposed*: it is meant to survive the loss of the primary's site, and now would not (`site-loss.ts`).
- * - *Stalled*: its writes hang. A failed replica at another site is `leaving` the in-sync set, but the
- *   primary must wait for it until a majority of the ticket's voters has stored that. Otherwise the other
- *   site could promote it without the latest writes (SPEC RS24).
+ * - *Stalled*: its writes hang. A failed replica at another site is `leaving` the in-sync set. The primary
+ *   must keep waiting for it until a majority of the ticket's voters has stored the smaller set. Otherwise
+ *   the other site could promote it without the latest writes (SPEC RS24).
  *
  * The *in-sync set* lists the nodes that have every acknowledged write, the primary first. The *ticket* is
  * the right of one site to run the service, and its voters are its sites and the witness. A service is meant
@@ -74,7 +74,8 @@ export function watchSites(step: ServiceStep): void {
   for (const service of node.config.services) {
     if (service.replicas !== true) continue
     const before = node.siteWatches?.get(service.name)
-    // The service concerns only this site. One that was watched before still is, so that its alerts end.
+    // A service that concerns only this site is skipped. If it was watched before its configuration changed,
+    // the watch goes on, so that its alerts can end.
     if (before === undefined && service.otherSites === undefined && !needsTicket(node, service.ticket))
       continue
     const watch = {

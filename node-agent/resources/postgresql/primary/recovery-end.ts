@@ -5,15 +5,18 @@
  * PostgreSQL normally replays them when it is promoted. But if it meets a recovery target or an unreadable
  * record, it starts its new timeline there, and the rest is lost without an error. So this code:
  *
- * 1. reads where the WAL ends, and refuses if that is less than the cluster chose this node for;
+ * 1. reads where the WAL ends, and refuses if that is before the position that this node reported as a
+ *    candidate;
  * 2. records that end on disk (`promise`), so that the check survives a crash of the agent;
  * 3. promotes as `pg_ctl promote` does, with a file and a signal, because a standby may accept no
  *    connections;
  * 4. checks that the new timeline begins at or after the recorded end (`promotionLoss`).
  *
  * Every standby is set to wait for a synchronous standby that does not exist. So the server acknowledges no
- * commit until `promotion.ts` replaces that setting (*opens* it), which does not happen if this throws. So a
- * short recovery fails the promotion, and no other node's data is replaced from this one.
+ * commit until `promotion.ts` replaces that setting (*opens* it), which does not happen if this throws. A
+ * server whose recovery ended short therefore never opens, and no other node's data is replaced from it. If
+ * the agent crashes before step 4, the same check runs when the node next reports its position. After a loss
+ * it reports the epoch 0, which rules it out as a candidate (`position.ts`).
  */
 import { existsSync } from "node:fs"
 import { join } from "node:path"
@@ -42,8 +45,8 @@ export interface Promotion {
   /** The number that the cluster gave this promotion. */
   readonly epoch: string
   /**
-   * The offset because of which the cluster chose this node. 0 if this process has reported none. Step 1 then
-   * refuses nothing, but step 4 still applies.
+   * The WAL offset that this node last reported, by which the cluster compared it with other candidates. 0 if
+   * this process has reported none for this data. Step 1 then refuses nothing, but step 4 still applies.
    */
   readonly reported: number
   /**
