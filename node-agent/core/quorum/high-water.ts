@@ -5,12 +5,17 @@
  * The cluster records which replicas are in sync, but a replica's disk may have been restored or replaced
  * since. So the primary regularly makes a *mark*: a position that it and its synchronous replicas had on
  * disk. A replica below the highest known mark lacks data, and is not promoted (`service/replicas/` checks
- * that). Marks are compared first by *history*, a number that rises when the data starts a new line, as after
- * an operator has accepted a loss.
+ * that). When the data goes back on purpose, as after an operator has accepted a loss, a new *history* with a
+ * higher number begins. Marks are compared by history first, so those of the lost data no longer win.
  *
  * A mark states a past fact and the highest one wins, so marks need no agreement. They may arrive late, twice
  * or in any order. A lost mark only leaves a lower one, which weakens this extra check but refuses no good
- * data. Marks at the witness are encrypted with the ring key, so it can withhold them but not forge them.
+ * data. The witness stores marks encrypted with a key that only the nodes have. It can withhold them or
+ * return older ones, which amounts to a lost mark, but it cannot forge a higher one.
+ *
+ * A *post* is a request to the witness. The witness keeps numbered *lists* of marks, which posts have
+ * brought. It cannot read or merge them, so each reply has them all, and the nodes do the merging
+ * (`marksToPost`).
  */
 
 import { sharesMarks } from "../../../protocol/version.ts"
@@ -25,7 +30,10 @@ import type { HighWaterMark, KnownMark } from "../step/replica.ts"
 import { type Step, withEntry } from "../step/step.ts"
 import type { QuorumState, QuorumStep, View } from "./state.ts"
 
-/** Reports and posts have room for the marks of this many services. Further marks are left out of them. */
+/**
+ * A post, and a member's report to a new membership, have room for the marks of this many services. The marks
+ * of further services are left out of them.
+ */
 const marksMax = 32
 
 /**
@@ -104,8 +112,9 @@ export function marksToSend(node: QuorumState): readonly HighWaterMark[] | undef
 }
 
 /**
- * Learns the marks in a reply. Their lists are decrypted already, and one that failed has an empty text. So a
- * node has written each of these marks, and they are valid even if the witness is not trusted.
+ * Learns the marks in a reply of the witness. Its lists are decrypted already, and a list that could not be
+ * decrypted has an empty text. So a node has written each remaining mark, and the marks are valid even if the
+ * witness is not trusted.
  */
 export function noteWitnessMarks(step: QuorumStep, { marks = [] }: Reply): void {
   step.node.witness = { ...step.node.witness, marks }
@@ -113,19 +122,21 @@ export function noteWitnessMarks(step: QuorumStep, { marks = [] }: Reply): void 
 }
 
 /**
- * Each post offers all highest marks that this node knows, until a reply shows that the witness has stored
- * them. They replace the witness's lists up to version `base`, which this node has merged into its own if it
- * could decrypt them. Lists that others have added since then stay.
+ * The list of marks for the next post, if one is needed. Each post offers all highest marks that this node
+ * knows, until a reply shows that the witness has stored them. The new list replaces the witness's lists up
+ * to version `base`, the last that this node has seen. That loses nothing, because this node has merged those
+ * lists into its own marks (but see below for one that did not decrypt). Later lists stay.
  */
 export function marksToPost(node: QuorumState, view: View): Pick<Summary, "marks"> {
   const own = marksToSend(node)
   const { marks: stored } = node.witness
   // There is nothing to offer, or this node has not yet read what its post would replace.
   if (own === undefined || stored === undefined) return {}
-  // A stored list did not decrypt. This node may have been restored from a backup, and lack the key of higher
-  // marks. So it replaces that list only once a primary in this membership has made a mark. That primary has
-  // been promoted already, and its mark describes the data with which the service continues. Never replacing
-  // the list would stop all marks at the witness for good once a key is lost.
+  // A stored list did not decrypt. It may have higher marks, under a key that this node lacks because it was
+  // restored from a backup. Replacing the list would erase them, but never replacing it would stop all marks
+  // at the witness for good once a key is lost. So the node waits until a primary in this membership has made
+  // a mark. That primary has been promoted already, and its mark describes the data with which the service
+  // continues.
   if (stored.some(({ text }) => text === "") && !own.some((mark) => isOfCurrentPrimary(view, mark))) return {}
   // A list that `isStale` is encrypted with another key than the current one, so its marks are posted again.
   const current = marksIn(stored.filter(({ isStale }) => isStale !== true))

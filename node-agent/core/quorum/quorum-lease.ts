@@ -4,22 +4,25 @@
  *
  * A membership (a `view`) with too few votes for a majority needs the witness, as it would need qdevice. Its
  * coordinator (like Pacemaker's DC) claims the vote for this one ring, and renews it by sending the claim
- * again in each *post*, a request to the witness. The witness gives the vote to another ring only in three
- * cases:
+ * again in each *post*, a request to the witness. The view loses quorum one TTL after it sent the last claim
+ * that was granted (`rights.ts`). The witness gives the vote to another ring only in three cases, and in none
+ * do both rings use it at once:
  *
- * 1. It is vacant or was released.
+ * 1. The vote is vacant, or was released because the holding ring has ended (`quorumRelease`).
  * 2. The claimant was a member of the holding ring and is now in a later one. Quorum also needs a *ring
  *    lease*, which only a rotation of the token through all members extends. Without the claimant, the old
  *    ring's lease runs out, and the new view waits for that before it acts (`rights.ts`).
- * 3. The claimant has seen the lease go unrenewed for its whole TTL (`watch.ts`).
+ * 3. The claimant has seen the lease go unrenewed for its whole TTL, plus a margin for clock drift
+ *    (`watch.ts`). The holder counts from when it sent its last claim, and the claimant from when it saw the
+ *    result. So the holder's deadline passes first, and the witness needs no clock.
  *
- * In the third case, the holder counts the TTL from when it sent the claim, and a rival from when it saw the
- * result. So the holder's deadline passes first, and the witness needs no clock.
+ * Two successive holders may share no node. So a holder writes its decisions to the *memo*, a checkpoint that
+ * the witness keeps with the lease, before they take effect (`memo.ts`). A grant brings that memo, and gives
+ * quorum only once the coordinator has sent first the memo, and then the announcement of the grant, in the
+ * ring's total order. Each new grant has a higher *epoch*, which ranks its decisions above earlier ones.
  *
- * Two holders may share no node, so the lease also carries the *memo*, a checkpoint of the site's decisions
- * (`memo.ts`). A grant gives quorum only once the coordinator has sent first the memo, and then the
- * announcement of the grant, in the ring's total order. Each new grant has a higher *epoch*, which ranks the
- * decisions made under it above earlier ones.
+ * An operator can also *force* quorum on nodes that have too few votes. A forced view does not need the
+ * lease, so other views keep off the lease while they know of such a force or suspect one (`force-rules.ts`).
  */
 
 import { votesOf } from "../../../protocol/configuration/votes.ts"
@@ -67,9 +70,10 @@ export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseCl
   if (view.memo.missing !== undefined && view.memo.missing.retryAt > now) return undefined
   const name = quorumLease(node.self.site)
   const seen = node.witness.watches.get(name)
-  // The witness stores the memo only if it still has version `base`, so no unread memo is overwritten. Of the
-  // other fields, `seen` shows that replies reach this node, without which a renewal does not count, and
-  // `waited` is the proof for case 3. `votes` and `ownsService` only rank rivals that claim at once.
+  // The witness stores the memo only if it still has version `base`, so no unread memo is overwritten. `seen`
+  // is the state of the lease in the last reply. The witness renews only for a holder that shows in this way
+  // that replies reach it. `waited` is the proof for case 3. `votes` and `ownsService` only rank rivals that
+  // claim at the same time.
   const base = view.memo.stored?.version ?? node.memoVersion
   return {
     kind: "voice",
@@ -127,9 +131,10 @@ export function onQuorumLease(
   if (yieldsQuorumLease(node)) return
   // The memo cannot be decrypted and may hold decisions that this view lacks, so the grant is not used.
   if (!admitMemo(step, answer.memo)) return
-  // `renumbered`: an operator has accepted a replaced witness, which counts epochs from the start. If it
-  // repeats the epoch that this view has announced (`quorateAt`) or holds, the new grant would pass for
-  // announced already. So the grant is not used, and a new ring is formed, which claims again.
+  // The view is `renumbered` after an operator has accepted a replacement witness, which counts epochs from
+  // the start. That witness may grant the very epoch that this view holds or has announced (`quorateAt`). The
+  // members would mistake the new grant for the old one, and act without its announcement. So the grant is
+  // not used, and the coordinator forms a new ring, which claims again.
   if (view.renumbered === true && [view.quorateAt, view.voice.epoch].includes(answer.epoch)) {
     if (view.coordinator === node.self.id && node.membership.kind === "operational")
       enterGather(step, "witness-accepted", undefined)
@@ -151,11 +156,12 @@ export function onQuorumLease(
       own: view.coordinator === node.self.id,
       epoch: answer.epoch,
       grantedAt: isBack ? now : (view.voice.grantedAt ?? now),
-      // `waitedOut` makes fencing delays count from this grant, because an earlier holder may have acted
-      // until then (case 3). In cases 1 and 2 no such delay is needed: the rights of earlier owners expired
-      // with their rings. Two more grants are treated like case 3. If the first answer is no fresh grant,
-      // this node does not know how the lease was obtained. And if a replaced witness was accepted
-      // (`believeFrom` is set), a lease that seems vacant may have been held at its predecessor.
+      // Before a service is taken over, its absent owner gets time to stop or be fenced. That delay counts
+      // from when the owner's quorum ended at the latest. In cases 1 and 2, that is the end of the wait for
+      // old ring leases. In case 3 it is this grant, and `waitedOut` says so (`placement.ts`).
+      // Two doubtful grants are treated like case 3. If the first answer is no fresh grant, this node does
+      // not know how the lease was obtained. And if a replacement witness was accepted (`believeFrom` is
+      // set), a lease that seems vacant may have been held at its predecessor.
       waitedOut: first
         ? sent.waited || answer.kind !== "granted" || node.witness.believeFrom !== undefined
         : isBack || view.voice.waitedOut,
@@ -189,8 +195,8 @@ export function learnQuorumLease({ node, now }: QuorumStep, epoch: Epoch, deadli
   const { view, ring } = node
   // The token is of another ring than the view, or this node has the grant from the witness itself.
   if (view === undefined || ring === undefined || !sameRing(view.ring, ring.id) || view.voice.own) return
-  // Fencing delays count from `grantedAt`. This node takes the time at which it learned of the grant, which
-  // is later than the grant and so only lengthens them.
+  // The delay before a takeover may count from `grantedAt`. This node takes the time at which it learned of
+  // the grant, which is later than the grant and so only lengthens that delay.
   const isKnown = view.voice.epoch === epoch
   const grantedAt = isKnown ? (view.voice.grantedAt ?? now) : now
   // This node does not know how a new grant was obtained, so it assumes the case with the longer delay.

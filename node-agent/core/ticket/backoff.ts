@@ -4,12 +4,13 @@
  * The witness has a daily quota, and a cluster that retried at full rate for hours would use it up. But a
  * site that needs the witness's vote, for its quorum or for a ticket, must get it soon after the witness is
  * back. So the pause follows from what the node needs now, and a long one ends as soon as that changes:
- * - The vote is needed, and services depend on it or the fault or the membership (`view`) is new: no backoff.
- * - The vote is needed, but nothing would stop without it: about `neededPauseMax`.
- * - The vote is not needed: the pause grows with each failure, up to `pauseMax`.
+ * - If running services would stop without the vote, the node retries at the full rate (`urgentPause`). It
+ *   also does so if it needs the vote and the fault or its membership (`view`) is only seconds old.
+ * - If the node needs the vote in any other case, it pauses for about `neededPauseMax`.
+ * - If the node does not need the vote, the pause grows with each failure, up to `pauseMax`.
  *
- * This is only policy. Votes expire by the clock whether or not a post is sent, so a pause that is too long
- * can delay a takeover or let a vote lapse, but never extends a right.
+ * This is only policy. Votes expire by the clock whether or not a post is sent. So a pause that is too long
+ * can delay a takeover or let a vote lapse, but never lets a service run for longer than it may.
  */
 
 import { after, elapsed, type Instant, instant, millis } from "../../../protocol/units.ts"
@@ -24,7 +25,10 @@ import { needsWitness, witnessVotes } from "./waking.ts"
 
 /** In ms for each consecutive failure. The pause reaches its limit after about ten minutes. */
 const pauseStep = 500
-/** In ms. Other members are told of a failing uplink only while it has failed in the last 30 s. */
+/**
+ * In ms. It stays below 30 s, because a node tells the other members that it cannot reach the witness only
+ * while its last failure is more recent than that.
+ */
 const pauseMax = 25_000
 /** In ms between two posts that need the vote. A takeover follows the witness's return within this time. */
 const neededPauseMax = 2_400
@@ -52,8 +56,10 @@ export function backoffUntil(node: TicketsState, now: Instant): Instant | undefi
 }
 
 /**
- * When a membership whose quorum an operator has forced repeats a failed post. It does not wait for a lost
- * one, because nodes that start meanwhile give the witness only a moment to learn of the force (SPEC FQ6).
+ * The time of the next post of a membership whose quorum an operator has forced, while its posts fail. It
+ * counts from the last transmission, and does not wait for that post to time out. The witness has to learn of
+ * the force as soon as it is back, because other nodes that start then wait only a moment for that news
+ * before they claim its vote (SPEC FQ6).
  */
 export function nextForcedPost(node: TicketsState): Instant | undefined {
   const { failures, reason = "", sent, counter } = node.witness

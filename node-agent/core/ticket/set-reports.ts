@@ -1,32 +1,38 @@
 /**
- * How a site that gains a ticket finds out which replicas have all the data (SPEC RS19, RS23 to RS26).
+ * Decides when a site that has gained a ticket may promote a replica, and when a primary may stop waiting for
+ * a replica of another site (SPEC RS19, RS23 to RS26).
  *
  * An "in-sync set" lists the nodes that have every acknowledged write of a service, and only such a node may
- * be promoted. The site that holds the ticket changes the set, and each new set has a higher number, which
- * begins with the ticket's epoch (like a Raft term). The danger is a stale set: the old holder drops this
- * site's replica and goes on writing, and this site later promotes that replica.
+ * be promoted. The site that holds the ticket changes the set, and the other sites store copies. Each new set
+ * has a higher number, which begins with the ticket's epoch (like a Raft term). The danger is a stale copy:
+ * the old holder drops this site's replica and goes on writing, and this site later promotes that replica.
  *
  * The ticket's voters (its sites and the witness) prevent that. With each vote, a voter names the newest set
- * that it has stored: its "set report", stored and sent as `word`.
- * - A primary keeps waiting for a node of another site until a majority of the voters has reported the set in
- *   which that node is leaving (`isStoredByVoters`).
- * - A new holder promotes nothing until enough voters to overlap every majority have reported no set newer
- *   than the one it knows (`sitesToAsk`). It is then "certain".
+ * that it has stored. That is its "set report", and a holder uses only reports given at its own epoch.
+ * 1. The holder drops a node of another site in two steps. A first set lists the node as "leaving": it may
+ *    not be promoted, but the primary still waits for it. The primary stops waiting only after a majority of
+ *    the voters has reported that set (`isStoredByVoters`).
+ * 2. A new holder promotes nothing until enough voters to overlap every majority have reported no set newer
+ *    than the one it knows (`sitesToAsk`). It is then "certain".
  *
- * So the new holder learns of every set that a majority has stored. Nor can the old holder complete a change
- * afterwards, because a voter that has voted at the new epoch gives no vote, and so no report, at a lower
- * one.
+ * Some voter is in both groups. It gave the old holder its report first, because a voter that has voted at
+ * the new epoch gives no report at a lower one. So the new holder knows the set of step 1 or a later one, and
+ * does not promote the dropped node.
  *
- * A voter that is new or has lost its state would seem to say that nothing happened. So a set names the
- * voters under which it was made, and a report `counts` only if its set names the current ones
- * (`isAtVoters`). A service's first set, and the sets of older agents, name none; for those,
- * `sitesWithUnknownSets` waits for each site that may have made a later set, and has to trust that the site
- * remembers it (SPEC RS29.5). When in doubt the site waits, until an operator accepts the possible loss. A
- * voter that is restored from a backup without anybody noticing does break the argument (SPEC RS26.6).
+ * That argument needs voters that remember. A voter that is new or has lost its state would seem to say that
+ * nothing happened. So a set names the ticket's voters, and a report `counts` only if the voter's stored set
+ * names the current ones (`isAtVoters`). An empty voter gets such a set only after some holder was certain
+ * (`mayStore`). Until enough reports count, the new holder waits.
  *
- * `pledge` is the stored name of this site's own vote, and a `view` is a membership. `storedSet` is the set
- * that this site's members have stored, and `newestSet` also considers those that other sites and the witness
- * have shown. `gainedAt` is when the site's present, unbroken hold on the ticket began.
+ * There are three limits. An operator may end that wait by accepting the possible loss of writes. A voter
+ * that is restored from a backup unnoticed gives a stale report (SPEC RS26.6). And a service's first set and
+ * the sets of older agents name no voters. For those, the new holder instead asks each site that may have
+ * made a later set, and trusts it to remember (`sitesWithUnknownSets`, SPEC RS29.5).
+ *
+ * In stored and sent names, a set report is a `word` and this site's own vote is its `pledge`. A `view` is a
+ * membership, and its coordinator decides for the site, like Pacemaker's DC. `storedSet` is the set that this
+ * site's members have stored, and `newestSet` also considers those that other sites and the witness have
+ * shown. `gainedAt` is when the site's present, unbroken hold on the ticket began.
  */
 
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
@@ -75,7 +81,8 @@ export function unheardSites(node: TicketsState, service: ServiceConfig): readon
   const isPromoting = node.view?.coordinator === node.self.id && !isAssigned(node, service)
   if (!isPromoting && isOfThisGrant(node, state, storedSet(node, service.name))) return []
   if (isCertain(node, service)) return []
-  // A site that may not store the newest set yet waits for all others. Any other waits for missing reports.
+  // The site is not certain. If it may not even store the newest set (`mayStore`), it cannot tell which site
+  // knows more, and names all others. Otherwise it names those whose answers are missing.
   return knowsNoSetYet(node, service) ? otherSitesOf(node, service.ticket) : sitesToAsk(node, state, service)
 }
 
@@ -112,9 +119,10 @@ function sitesToAsk(node: TicketsState, state: TicketState, service: ServiceConf
 }
 
 /**
- * Whether a site with agents from before set reports has named its set in a heartbeat, and has said that it
- * makes no more sets below this site's epoch (`through`; SPEC RS29.3). Such agents are recognised by a
- * heartbeat without `counts`.
+ * Whether the heartbeat of a site with older agents can stand in for its set report (SPEC RS29.3). Such
+ * agents send no set reports, and their heartbeats lack `counts`. The heartbeat must name a set, and say that
+ * the site makes no more sets below this site's epoch. Its field `through` is the highest epoch with which
+ * the sender is done (`assignsNothingThrough`).
  */
 function isOlderAndDone(
   node: TicketsState,
@@ -216,13 +224,14 @@ export function isLossAccepted(node: TicketsState, service: ServiceConfig): bool
 }
 
 /**
- * Whether this site may store a set that another site or the witness reported. A site that is new or has lost
- * its state gives no report that counts until it stores a set that names the voters. With a stale set it
- * would then vouch that nothing newer exists. So it first needs news from a holder that was certain (SPEC
- * RS26).
+ * Whether this site may store a set that another site or the witness reported (SPEC RS26.2).
+ *
+ * The reports of a site that is new or has lost its state begin to count once it stores a set that names the
+ * voters. If that set were older than one that the site has forgotten, the site would vouch for a stale set.
+ * So it waits until some holder, which may be this site itself, has been certain which set is the newest.
  */
 export function mayStore(node: TicketsState, service: ServiceConfig, set: InSyncSet): boolean {
-  // Storing it does not make this site's reports begin to count.
+  // The set would not make this site's reports count, or they count already and so nothing is forgotten.
   if (!isAtVoters(node, set) || isAtVoters(node, storedSet(node, service.name))) return true
   // Otherwise this site must be certain, or another site must have sent its set while it was certain. The
   // newest known set is then at least as new as that one.
@@ -261,8 +270,9 @@ export function isStoredByVoters(node: TicketsState, service: ServiceConfig, set
   const named = reportsOn(state, name).filter(({ number }) => number === set.number)
   // This site and the voters that have named exactly this set are a majority.
   if (isOfThisGrant(node, state, set) && 1 + named.length >= ticketMajority(node.config, ticket)) return true
-  // A site that was downgraded sends no set reports. Its heartbeat with this set is enough, because it
-  // promotes no node that has left the set that it has stored.
+  // No majority has reported the set. The nodes may still leave if each is at a site with older agents, which
+  // send no set reports, and that site's heartbeat names this set. A node is promoted only by its own site,
+  // and that site now knows that the node is leaving (SPEC RS29.3).
   return (set.leaving ?? []).every((id) => hasOlderSiteStored(node, set, siteOf(node, id)))
 }
 
@@ -284,8 +294,9 @@ export function isStoredAt(
   const state = node.tickets.get(ticket)
   if (state === undefined || site === node.self.site || hasOlderSiteStored(node, set, site)) return true
   // A member here runs an agent from before set reports, and would get none as the coordinator. The site must
-  // act the same under any coordinator, so it does without this check, as those agents do. Nodes of other
-  // sites are then invited only for an operator's move of the ticket (SPEC RS29.3).
+  // act the same under any coordinator, so it skips this check, as those agents do. The primary waits for the
+  // joining node all the same, so the node misses no write. In this state a node of another site joins only
+  // when an operator moves the ticket there (SPEC RS29.3).
   if (state.hasOlderAgent === true) return true
   return reportsOn(state, name).some(({ voter, number }) => voter === site && number === set.number)
 }
@@ -298,7 +309,8 @@ export function askVotersNow({ node, now }: TicketsStep, name: ServiceName): voi
 }
 
 /**
- * Another site's set report. It is timed like the vote that it comes with, from the sending of the request.
+ * Takes in another site's set report. Like the vote that it comes with, the report expires one TTL after this
+ * node sent the request. A report that answers no known request at that epoch is ignored.
  */
 export function onSetReport({ node }: TicketsStep, message: SiteMessage & { readonly kind: "word" }): void {
   const { id, service, epoch: voteEpoch, number, counts } = message

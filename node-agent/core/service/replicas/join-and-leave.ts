@@ -1,27 +1,29 @@
 /**
  * Decides which replicas join or leave the in-sync set while a primary runs (SPEC RS4, RS10, RS40). The set
  * lists the nodes that have every acknowledged write, and only they may be promoted. The coordinator
- * (Pacemaker: DC) calls this, and `next-set.ts` sends the result to all members in the ring's total order.
+ * (Pacemaker: DC) calls this. `next-set.ts` then *orders* the result: it sends it to all members in the
+ * ring's total order. The members store a set before it is *delivered*, and a primary acts only on delivered
+ * sets.
  *
- * A replica that stalls must leave, or commits would hang. One that has caught up should join. Which replicas
- * keep up is the primary's own report (`confirming`), and is only policy. Safety lies in the order of the
- * steps, which keeps the primary waiting for every node that a set lists as in sync:
+ * A replica that stalls must leave, or commits would hang. One that has caught up should join. The primary
+ * reports which replicas keep up (`confirming`), but that is only policy. Safety lies in one rule: no write
+ * is acknowledged without a node that anyone could still promote. Each kind of change keeps that rule:
  *
- * - A node joins in two steps. A set lists it as `joining`, so the primary waits for it as well. The next set
- *   includes it, once the primary reports the first one as *in effect*: commits wait for the node, and it has
- *   all earlier writes.
- * - A node leaves in one step. The primary waits for it until the set without it is delivered, and by then
- *   the members have that set on disk. Nodes of other sites need a second step, which `next-set.ts` adds.
- * - With `alone = "wait"`, writes block while too few replicas are in sync. A failed replica then stays in
- *   the set as `detached`: the primary acknowledges nothing, so the node misses nothing.
+ * - A node joins in two steps. A first set lists it as `joining`: the primary waits for it, but it may not be
+ *   promoted. The primary reports that set as *in effect* once commits wait for the node and the node has all
+ *   earlier writes. Only then does a second set list the node as in sync.
+ * - A node of this site leaves in one step. The primary waits for it until the set without it is delivered.
+ *   Any later quorate membership finds that set, on a member's disk or at the witness.
+ * - A node of another site leaves in two steps, because its site is not on this ring. `next-set.ts` lists it
+ *   as `leaving`, and the primary waits for it until a majority of the ticket's voters has stored that set.
+ *   The *ticket* is the right of one site to run the service. Its *voters* are its sites and the witness.
+ * - With the setting `alone = "wait"`, writes block while too few replicas are in sync. A failed replica may
+ *   then stay in the set as `detached`. While the set lists such a node, the primary acknowledges nothing at
+ *   all, so the node misses nothing. Writes resume under a set that drops the node or waits for it again.
  *
- * A primary is *open* once all in-sync nodes have its first write, which contains its epoch. The set's
- * `floor` is a position that all its nodes have reached. It exposes a disk that has lost data since.
- *
- * The *ticket* is the right of one site to run the service. Its *voters* are its sites and the witness. The
- * setting `other_sites` makes writes wait for nodes of other sites too. A node's *standing* is its own report
- * on its replica: `promotable`, `unusable` (it needs a rewind or copy), `unknown` (no current report), or
- * `not-asked` (it cannot report, because of an older agent or maintenance).
+ * A set also has a `floor`: a position that all its nodes have reached. A node that is later found below it
+ * has lost data, and is not promoted. A position is a primary's *epoch*, which identifies its assignment, and
+ * an offset. A primary is *open* once all in-sync nodes have its first write, which contains that epoch.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -79,7 +81,8 @@ export function whileRunning(
   const { primary } = reported
   const { confirming } = primary
   const wasDetached = (member: NodeId) => set.detached?.includes(member) === true
-  // Without `other_sites`, a node there is in the set only while the ticket is about to move (SPEC RS21).
+  // The setting `other_sites` makes writes wait for nodes of other sites too. Without it, such a node is in
+  // the set only while the ticket is about to move to its site (SPEC RS21).
   const moveTarget = orderedMove(node, service.ticket)
   const isInvited = (member: NodeId) =>
     mayWaitForOtherSites(node, service) || [node.self.site, moveTarget].includes(siteOf(node, member))
@@ -99,8 +102,8 @@ export function whileRunning(
     set.nodes.filter((member) => member !== owner && isWaitedFor(member)),
     most,
   )
-  // Some replica needs a rewind or copy, which waits until the floor has this epoch (SPEC RS38). A detached
-  // node would keep the floor from rising, so in that case none is kept.
+  // A replica that needs a rewind or copy (it is `unusable`) gets it only once the floor has this epoch (SPEC
+  // RS38). A detached node would keep the floor from rising, so none is kept while such a replica waits.
   const needsFloor =
     set.floor.epoch !== epoch &&
     service.nodes.some((id) => promotabilityOf(node, service, id, epoch) === "unusable")
@@ -115,7 +118,8 @@ export function whileRunning(
   // A node leaves, becomes detached or is waited for again. Any join starts over.
   if (nodes.length < set.nodes.length || detached.join() !== (set.detached ?? []).join())
     return { ...set, nodes, detached, joining: [] }
-  // A joining node has failed. The primary stops waiting for it only when this new set is delivered.
+  // A joining node has failed, or its site can no longer store the set. A set that lists the node as in sync
+  // may be on some absent member's disk, so the primary waits for it until this newer one is delivered.
   if (set.joining.some((member) => !isWaitedFor(member) || !canSiteStoreSet(node, service, member)))
     return { ...set, joining: [] }
   // The primary reports the number of the last set in effect, and a position that all its nodes have reached.
@@ -128,9 +132,8 @@ export function whileRunning(
   // Another membership ordered the set, and it may never have been delivered to the primary. A primary acts
   // only on delivered sets, so this one is ordered again (SPEC RS6).
   if (!isInEffect && !isOfThisRing(set, view)) return set
-  // `leaving` nodes are at other sites, and are waited for until a majority of the ticket's voters (its sites
-  // and the witness) has stored this very set. While such a node holds up writes, the set is not in effect,
-  // and a new one would only start that wait again.
+  // The primary waits for `leaving` nodes until a majority of the voters has stored this very set. While such
+  // a node holds up writes, the set is not in effect, and a new one would only start that wait again.
   if (set.leaving !== undefined && !isInEffect) return undefined
   // Second step of joining. It needs the first one in effect at the primary, and stored at the node's own
   // site, which must know that this data is no longer to be replaced (SPEC RS24.5).
@@ -171,10 +174,13 @@ export function whileRunning(
 type PrimaryView = NonNullable<ReplicaReport["primary"]>
 
 /**
- * The replica has caught up, and its own node says that it could be promoted (SPEC RS39). A node that cannot
- * say, because of an older agent or maintenance, passes too. It has to follow for some time before it joins
- * (`joinCandidates`). Either way the two steps of joining ensure that it has all writes. `unconnected`
- * replicas are listed as confirming only because their time to connect has not run out.
+ * Whether the replica has caught up, and its own node does not object to its joining (SPEC RS39). This is
+ * policy: the two steps of joining ensure that it has all writes. `unconnected` replicas have not caught up.
+ * They are listed as confirming only because their time to connect has not run out.
+ *
+ * A node's *standing* is its own report on its replica: `promotable`, `unusable` (it needs a rewind or copy),
+ * `unknown` (there is no current report), or `not-asked` (it cannot report, because of an older agent or
+ * maintenance). A node that was not asked passes, but has to follow for some time first (`joinCandidates`).
  */
 function isReady(node: ServiceState, service: ServiceConfig, primary: PrimaryView, id: NodeId): boolean {
   if (!primary.confirming.includes(id) || primary.unconnected?.includes(id)) return false
@@ -192,8 +198,9 @@ export function mayBeDetached(node: ServiceState, service: ServiceConfig, id: No
   // Its data lacks writes that were acknowledged.
   if (hasNote(node, service, id, belowMark)) return false
   const standing = promotabilityOf(node, service, id, epoch)
-  // At this site, `not-asked` can only mean maintenance here, and the node reports once that ends. At another
-  // site it may mean an older agent, which never will.
+  // Older agents at this site were ruled out above. So a node of this site that was not asked is in
+  // maintenance, and reports once that ends. A node of another site may have an older agent, which never
+  // will.
   return standing === "not-asked" ? siteOf(node, id) === node.self.site : standing !== "unusable"
 }
 
@@ -209,9 +216,9 @@ function canSiteStoreSet(node: ServiceState, { name, ticket }: ServiceConfig, id
   const hasSetReport = words.some(
     (word) => word.voter === site && word.service === name && word.epoch === epoch,
   )
-  // The heartbeats of older agents stand in for set reports, but only while the ticket is about to move to
-  // that site (SPEC RS29). Its heartbeats lack `counts` if it has an older agent, and `hasOlderAgent` says
-  // that this site has one.
+  // Set reports are not available if either site has an older agent. The other site's heartbeats then lack
+  // `counts`, or this site has noted `hasOlderAgent`. Heartbeats stand in for the reports in that case, but
+  // only while the ticket is about to move to the other site (SPEC RS29).
   const reported = site && node.sites.get(site)?.replicas.get(name)
   const isOlder =
     reported !== undefined &&

@@ -1,24 +1,26 @@
 /**
- * Changes the synchronous standbys of a primary, and returns only when the change has taken effect
- * (SPEC PG1).
+ * Changes the synchronous standbys of a primary, and returns only when the change has taken effect (SPEC
+ * PG1). A commit waits for all listed standbys, not for a quorum of them.
  *
  * The cluster counts a node as in sync, and may promote it, once this code says that commits wait for it.
- * Setting `synchronous_standby_names` and reloading does not prove that: PostgreSQL's processes read the
- * settings one by one, and while the checkpointer is busy a commit is acknowledged without any standby. So
- * this code observes the effect with a write of its own:
+ * Setting `synchronous_standby_names` and reloading does not prove that, because PostgreSQL's processes read
+ * the settings one by one. Commits wait at all only once the checkpointer has set a flag that all backends
+ * share, and a walsender may still release them under the old list. So this code observes the effect with a
+ * write of its own:
  *
- * 1. It names a standby that cannot exist (the phase `held`), and checks that the write blocks and that no
- *    walsender counts as synchronous. From then on no commit is acknowledged under the old setting.
+ * 1. It names a standby that cannot exist (the phase `held`). It checks that the write blocks, so the flag is
+ *    set, and that no walsender counts as synchronous, so none uses the old list. From then on no commit is
+ *    acknowledged under the old setting.
  * 2. It names the real standbys (the phase `open`), and waits until the write is acknowledged. WAL is
  *    sequential, so they then have every earlier commit too.
  *
  * Removing a standby needs only step 2, because the old setting already waits for all that remain. The caller
- * decides whether a standby may be removed: it passes the list only after the cluster has stored the change.
+ * passes a shorter list only after the cluster has stored the change. A call that fails or is cancelled may
+ * leave commits blocked, but reports no success, so no new node counts as in sync.
  *
- * `waitsFor` lists the synchronous standbys, and `complete` those that are known to have every acknowledged
- * write. `missing` is a name that no standby has. It blocks all commits while too few are in sync. A server
- * in the phase `replica` is a standby, or is promoted but not opened yet, and acknowledges nothing.
- * `instance.write` changes only the settings file, and `instance.change` also reloads the server.
+ * In the agent's settings, `waitsFor` lists the synchronous standbys, and `complete` those that are known to
+ * have every acknowledged write. `instance.write` changes only the settings file, and `instance.change` also
+ * reloads the server.
  */
 import { missing } from "../agent-settings.ts"
 import type { Instance } from "../instance.ts"
@@ -38,8 +40,9 @@ const nudge = `DO $$ BEGIN
 END $$`
 
 /**
- * On a primary, succeeds once commits wait for exactly these standbys, and they have all earlier WAL. With
- * `missing` among them, no commit is acknowledged at all. On a standby, the list is only recorded.
+ * On a primary, succeeds once commits wait for exactly these standbys, and they have all earlier WAL. The
+ * caller adds `missing`, a name that no standby has, while too few replicas are in sync. No commit is then
+ * acknowledged at all. On a standby, the list is only recorded.
  */
 export async function waitFor(
   instance: Instance,
@@ -47,14 +50,15 @@ export async function waitFor(
   signal: AbortSignal,
 ): Promise<void> {
   const { phase, waitsFor, complete = [] } = instance.settings()
-  // A standby acknowledges nothing. The list takes effect when it is promoted and opened.
+  // The server is a standby, or is promoted but not opened yet, and acknowledges nothing in either case. The
+  // list takes effect when it is opened.
   if (phase === "replica") return instance.write({ waitsFor: replicas })
   const next = { waitsFor: replicas, complete: complete.filter((name) => replicas.includes(name)) }
   if (replicas.includes(missing)) {
-    // With `missing` in the list, the phase `open` blocks all commits just as `held` does, and `hold`
-    // observes that. Standbys that had every acknowledged write therefore still do, so `complete` stays as it
-    // is. The probe can never be acknowledged, so the standbys' flush positions replace step 2, and its wait
-    // is cancelled.
+    // With `missing` in the list, the phase `open` blocks all commits just as `held` does, so this is step 1.
+    // The probe can never be acknowledged. The standbys' flush positions therefore replace step 2, and the
+    // probe's wait is cancelled. `complete` is left as it is: a standby that had every acknowledged write,
+    // even one that is no longer listed, misses none while nothing is acknowledged.
     instance.change({ waitsFor: replicas, phase: "open" })
     const write = await hold(instance, probe, signal)
     await untilStandbysHaveAll(instance, signal)
