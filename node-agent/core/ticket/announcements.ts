@@ -3,9 +3,10 @@
  * ticket, the release of a ticket, and the acknowledgement of an operator's command.
  *
  * Each of these has already been delivered to all members. With a majority of the site that is enough,
- * because the next majority includes one of them. But half of a site can have quorum through the witness, and
- * later the other half, with no node in common. The second half could then vote for another site while the
- * first half's vote is still counted. So such a membership (`view`) first writes its state to the "memo", a
+ * because the next membership with quorum includes one of them. But half of a site can have quorum through
+ * the witness, and later the other half, with no node in common. The second half could then vote for another
+ * site while the first half's vote is still counted, go on counting votes that the first half has released,
+ * or ignore an acknowledged command. So such a membership (`view`) first writes its state to the "memo", a
  * record at the witness that the next one receives together with its quorum. An announcement (`MemoAct`)
  * waits here until that write is confirmed. If the membership ends first, the announcement is lost, but
  * nobody has relied on it:
@@ -38,10 +39,10 @@ import type { TicketsStep } from "./state.ts"
 import { countVote } from "./votes.ts"
 
 /**
- * Makes the announcement once the memo has the state that it depends on, or at once if no memo is needed.
- * That is so in a majority, and under a quorum that an operator has forced. The latter cannot wait for the
- * witness, and rests on the operator's assurance that the absent nodes are off. It writes the memo before the
- * force ends.
+ * Makes the announcement once the memo has the state that it depends on. A majority needs no memo, and
+ * announces at once. So does a membership whose quorum an operator has forced, because it cannot wait for the
+ * witness. It relies on the operator's assurance that the absent nodes are off, and writes the memo later,
+ * before it returns to ordinary quorum.
  */
 export function afterMemo(step: TicketsStep, act: MemoAct): void {
   const { node } = step
@@ -79,9 +80,9 @@ function performAct(step: TicketsStep, act: MemoAct): void {
         id: act.request,
         ticket: act.ticket,
         ...answer,
-        // This lets the claimant skip fencing. Comparing epochs is enough, because a release raises the
-        // released epoch only if it states that no node of any site can still run the ticket's services
-        // (SPEC M11.6). If this vote is for the very next epoch, there was no holder in between.
+        // `followsRelease` lets the claimant skip fencing. `released` rises only with a release which states
+        // that no node of any site can still run the ticket's services (SPEC M11.6). If the claimant's epoch
+        // is the very next one, no other holder can have started them since.
         ...(act.epoch > 1 && released === act.epoch - 1 && { followsRelease: true }),
         // A digest of the operator's standing orders, such as "keep this service stopped"; omitted if there
         // are none. If a new holder's orders differ, it asks for this site's before it acts (SPEC OR4).

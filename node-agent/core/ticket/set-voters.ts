@@ -7,17 +7,23 @@
  * stored, so a new holder of the ticket learns of that change from a voter that both majorities share
  * (`set-reports.ts`).
  *
- * That argument fails if the voters have changed, or if one has lost its state and seems to say that nothing
+ * That argument fails if a voter is new or has lost its state, because it would seem to say that nothing
  * happened. So each set names the ticket and the voters under which it was made, and a voter's report is
  * valid only if the set that it has stored names the current ones (`isAtVoters`). A voter with an empty disk
- * thus counts as missing, which can delay a promotion but not allow a wrong one. A set that names no voters
- * (a service's first one, or an older agent's) may have a successor that only one site knows, so a new holder
- * then waits to hear from each site that may have made one.
+ * thus counts as missing, which can delay a promotion but not allow a wrong one. It stores such a set again
+ * only after hearing from a holder that had made sure that no newer set exists (`mayStore` in
+ * `set-reports.ts`). A voter that is restored from a backup unnoticed does break the argument (SPEC RS26.6).
+ *
+ * The newest set itself may not name the current voters: it is a service's first set, an older agent made it,
+ * or the voters have changed. A site may replace such a set without telling a majority. So a new holder then
+ * ignores the reports, and waits to hear from each site that may have made a later set.
  *
  * The witness stores its sets in the "memo" of the ticket, which may be left over from an earlier cluster of
- * the same name. So the first set that names the voters also chooses a "lineage", an id that its successors
- * inherit, and a set in the memo with another lineage is ignored. In what a site reports about a service,
- * `counts` says whether its set report is valid. Older agents, which send no set reports, omit it.
+ * the same name. So the first set that names the voters also chooses a "lineage", an id that later sets
+ * inherit. A set in the memo is ignored if the sites' newest set has another lineage.
+ *
+ * In what a site reports about a service, `counts` says whether its set report is valid. Older agents, which
+ * send no set reports, omit it.
  */
 
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
@@ -58,8 +64,9 @@ export function isAtVoters(node: Configured, set: InSyncSet | undefined): boolea
 }
 
 /**
- * Whether a set in the memo is of the same lineage as those that the sites have, if they have any. If no site
- * is known to have one, the memo's set is the only evidence of where the data is, and is not discarded here.
+ * Whether a set in the memo has the lineage of the sites' newest set. If no site is known to have a set, the
+ * memo's is the only evidence of where the data is, so it passes. `newestSet` in `in-sync-sites.ts` ignores
+ * it once every site has said that it has none (SPEC RS25.3).
  */
 export function isOfLineage(node: TicketsState, written: InSyncSet): boolean {
   const reported = newestReported(node, written.service)
@@ -152,8 +159,9 @@ export function rulesOf(node: TicketsState, service: ServiceConfig, hasVoters: b
 }
 
 /**
- * Newer sets of removed services, which this site has to store because its older ones name voters. Those
- * would be valid again if the service came back with the same voters (SPEC RS26).
+ * The sets that this site still has to store for services that were removed from the configuration. If the
+ * site kept an outdated set that names voters, and the service came back with the same voters, the site would
+ * give a valid report of that outdated set. So it stores the newest one that it hears of (SPEC RS26.5).
  */
 export function newerOfRemoved(node: TicketsState): readonly InSyncSet[] {
   return (node.ordered.inSync ?? []).flatMap((set) => {
@@ -164,10 +172,10 @@ export function newerOfRemoved(node: TicketsState): readonly InSyncSet[] {
 }
 
 /**
- * A site that still has an outdated set of previous voters. The voters may change only if there is none,
- * because that set would be valid again if those voters returned (SPEC RS26.5). Two kinds of site are
- * skipped, because they give no set reports: those that an operator has declared `destroyed`, and those with
- * older agents.
+ * A site whose set names previous voters and has been replaced by a newer one. The voters may change only if
+ * there is no such site, because its outdated set would be valid again if those voters returned (SPEC
+ * RS26.5). Two kinds of site are skipped, because they give no set reports: those that an operator has
+ * declared `destroyed`, and those with older agents.
  */
 export function siteWithOutdatedSet(node: TicketsState, destroyed: readonly SiteId[]): SiteId | undefined {
   const isOutdated = (set: InSyncSet | undefined): boolean =>

@@ -2,22 +2,29 @@
  * How the nodes of a site keep its one vote for a ticket (SPEC M3 to M7, M11).
  *
  * A site holds a ticket while a majority of the voters (the ticket's sites and the witness) votes for it.
- * That excludes a second holder only if each voter stays bound for as long as its vote is counted, even if
- * its nodes crash or its ring splits. So a vote, once the coordinator has decided on it (`vote-requests.ts`),
- * is a message in the ring's total order, and takes two steps like Totem's safe delivery:
- * - At receipt, each member writes it to disk (`storeVote`).
+ * That excludes a second holder only if each voter stays "bound", and so refuses all other sites, for as long
+ * as its vote is counted. This must hold even if the voter's nodes crash or its ring splits. The coordinator
+ * votes for a site only while no other one has its vote (`vote-requests.ts`). It sends the vote as a message
+ * in the ring's total order, which takes two steps like Totem's safe delivery:
+ * - At receipt, each member writes the vote to disk (`storeVote`).
  * - At delivery, all members have stored it. Only then is it announced to the claimant (`afterVote`).
  *
- * Any later membership with quorum therefore knows the vote, unless an operator forces quorum or nodes lose
- * their state files (`start.ts`). Such a membership either shares a node with this one, or reads the "memo",
- * a copy of the site's state that a membership keeps at the witness while its quorum depends on the witness.
- * Each member treats the site as bound for the vote's TTL, plus a margin for clock drift, from its own latest
- * delivery. That is after the claimant sent its request, from which the claimant times the vote. When members
- * know different votes, the later one wins (`vote-numbers.ts`), and for the same vote the later expiry. In
- * doubt a vote binds, which can only delay a takeover.
+ * Any later membership with quorum therefore knows every announced vote. It either shares a node with this
+ * one, or reads the "memo", a copy of the site's state that a membership keeps at the witness while its
+ * quorum depends on the witness. The exceptions are a quorum that an operator has forced, and lost state
+ * files (`start.ts`).
  *
- * A holder can release its ticket, so that the voters need not wait. That takes the same two steps: all its
- * members stop counting the votes at receipt, and the voters are told after delivery.
+ * The claimant counts the vote for one TTL from the sending of its request. A member is bound for that TTL,
+ * plus a margin for clock drift, from a later instant: its own latest delivery of the vote, its restart with
+ * the vote on disk, or its reading of the memo. A member that joins is told the time that is left. Each vote
+ * has a number, which orders the site's votes (`vote-numbers.ts`). When members know different votes, the
+ * later one wins (`merged`). A vote that may have been announced binds like one that was, which can only
+ * delay a takeover.
+ *
+ * A holder can release its ticket, so that the voters need not wait. The release goes round the holder's ring
+ * first, and each member stops counting the votes at receipt (`storeWithdrawal`). The voters are told only
+ * after delivery. Each voting site then sends the release round its own ring, and is free at delivery
+ * (`afterWithdrawal`).
  *
  * Names that are stored or sent: `pledge` is a site's vote, `unpledge` a release (here also "withdrawal"),
  * `mandate` a ticket, and `voice` the quorum that the witness lends. A `view` is a membership. Epochs number
@@ -66,8 +73,9 @@ export function updateTicket(
 }
 
 /**
- * When a node stops being the coordinator, or its view ends, it drops its unfinished claims and its giving
- * back of the witness's vote (`rest`). That frees no vote. The next claim waits for the site's turn.
+ * When a node stops being the coordinator, or its view ends, it drops its unfinished claims. It also drops an
+ * unfinished attempt to give the witness's vote back (`rest`). That frees no vote. The next claim waits for
+ * the site's turn.
  */
 export function endClaims(node: TicketsState): void {
   for (const ticket of node.tickets.keys())
@@ -118,7 +126,8 @@ export function afterVote(
   const isOrderedHere = origin === node.self.id
   if (isOrderedHere && bound !== undefined && bound.site !== site) {
     // The coordinator checked that the site was free before it ordered this vote, so this is never expected.
-    // The new vote is not announced, so no claimant counts it.
+    // The members have stored the new vote, but it is not announced, so no claimant counts it. This node
+    // stays bound to the earlier one.
     log(step, "error", "pledge-conflict", { ticket, bound: bound.site, asked: site })
     updateTicket(node, ticket, (state) => ({
       ordering: state.ordering?.number === number ? undefined : state.ordering,
@@ -148,12 +157,17 @@ export function afterVote(
 }
 
 /**
- * Until when no membership of this site can have voted for another site. Until then a renewal can keep its
- * number, because no absent node can have stored a later vote. Undefined is the cautious answer: the renewal
- * then takes a new number. Every member is bound from its own delivery, which follows the receipt by this
- * node. A membership that shares no node with this one may not know the vote, but it has no quorum before the
- * witness's loan to this one has ended (`voice.deadline`). A majority has no such rival, and under a forced
- * quorum the operator has ruled one out.
+ * Until when this vote is "uncontested": no membership of this site can have voted for another site.
+ *
+ * A restart or the memo can make an expired vote bind again, while an absent node has stored the next vote,
+ * which was never announced. A renewal under the old number would lose against that vote when the node
+ * returns. So a renewal keeps its number, which saves a write, only if the vote was uncontested until the
+ * renewing membership had quorum (SPEC M5.5). Undefined is the cautious answer, and forces a new number.
+ *
+ * Every member is bound for a TTL from its own delivery, which follows the receipt by this node. If this
+ * membership needs the witness, another one with no common node may not know the vote. But that one has no
+ * quorum before this one's lease at the witness has ended (`voice.deadline`). A majority has no such rival,
+ * and under a forced quorum the operator has ruled one out.
  */
 function uncontestedAfter(
   { view, config }: TicketsState,
@@ -216,8 +230,9 @@ function merged(vote: SiteVote, known: SiteVote | undefined): SiteVote {
     const times = [vote.uncontestedUntil, known.uncontestedUntil].filter((time) => time !== undefined)
     return { ...vote, until, uncontestedUntil: times.length > 0 ? instant(Math.max(...times)) : undefined }
   }
-  // Two votes for one site. The later one is known to have been delivered only if it has `uncontestedUntil`.
-  // Otherwise other memberships may have continued to renew the earlier one, so the later expiry applies.
+  // These are two votes for one site. If the later one has `uncontestedUntil`, it was delivered. It has then
+  // ended all renewals of the earlier one, so its own expiry is enough. Otherwise other memberships may not
+  // have known it, and may have continued to renew the earlier one, so the later expiry applies.
   const later = order > 0 ? vote : known
   return later.uncontestedUntil === undefined ? { ...later, until } : later
 }
@@ -241,8 +256,8 @@ function noteVote(step: TicketsStep, message: VoteMessage, uncontestedUntil: Ins
     knownEpoch: epoch(Math.max(state.knownEpoch, voteEpoch)),
     heardEpoch: epoch(Math.max(state.heardEpoch, voteEpoch)),
     pledgeNumber: Math.max(state.pledgeNumber, number),
-    // A renewal binds from now, even if the vote before it had a longer TTL. This frees no voter early,
-    // because a longer TTL stays in force here until the votes given under it have expired (SPEC LC5.6).
+    // A renewal replaces the known expiry, even one that came from a longer TTL. This frees no voter early,
+    // because `voteDuration` uses the longer TTL until the votes given under it have expired (SPEC LC5.6).
     pledge: merged(
       vote,
       isRenewedBy(vote, state.pledge) ? { ...state.pledge, until: vote.until } : state.pledge,

@@ -2,12 +2,13 @@
  * Predicts what the loss of the primary's site would do to a service with replicas. The status shows the
  * result, and `site-watch.ts` raises an alert from it.
  *
- * Any node of any site can answer, from three sources: whether the configuration allows a failover at all,
- * whether the in-sync set (the nodes with every acknowledged write) has a node at another site, and whether
- * that site has recently said that it would take over (`readiness.ts`). The outcome is `survived` only if all
- * three agree. A missing report gives `unknown`. Two more things can spoil it: an instance reports a fault
- * that would hinder the failover, or a site without the data may win the *ticket* (the right of one site to
- * run its services) for another service.
+ * Any node of any site can answer. The outcome is `survived` only if all of these hold:
+ * - The configuration allows a failover to another site.
+ * - The in-sync set (the nodes with every acknowledged write) has a node at another site.
+ * - That site has recently said that it would take over (`readiness.ts`). A missing report gives `unknown`.
+ * - No instance reports a fault that would hinder the failover.
+ * - No site without the data may win the *ticket* (the right of one site to run its services) for the sake of
+ *   another service.
  *
  * No failover depends on this, so a mistake here gives a wrong forecast and nothing worse.
  */
@@ -97,9 +98,10 @@ function outcomeOf(
   const outcomes = [outcomeAt(node, service, { site: first, lost }, now)].concat(
     more.map((site) => outcomeAt(node, service, { site, lost }, now)),
   )
-  // The forecast is that of the first site with the data that may claim the ticket. A site is passed over
-  // only if it is known not to take over and has no other reason to claim. It has one if other services share
-  // the ticket (`sharing`), or if this service is only stopped or waits for an operator.
+  // Sites claim the ticket in its order of preference, so the forecast is that of the first site with the
+  // data that may claim it. A site that is known not to take over is passed over, unless it would claim the
+  // ticket all the same. It may do so for other services of the ticket (`sharing`), or if this service is
+  // merely stopped or waits for an operator. If all are passed over, the first one's reason is shown.
   const sharing = othersOnTicket(config, service)
   const mayClaim = (each: Survived | NotSurvived) =>
     each.outcome !== outcome || sharing.length > 0 || each.cause === "stopped" || each.cause === "manual"

@@ -6,9 +6,9 @@
  * After a plain `pg_promote()`, a server may acknowledge commits before any standby follows it, and a second
  * failure would lose them. So promotion and *opening* are separate steps:
  *
- * 1. Every standby is set to wait for a synchronous standby that does not exist. So when its recovery ends
- *    (`recovery-end.ts`), it acknowledges no commit, not even to a local client. An adopted primary gets such
- *    a setting first, and step 2 observes that it has taken effect.
+ * 1. Every standby is set, from its start, to wait for a synchronous standby that does not exist. So when its
+ *    recovery ends (`recovery-end.ts`), it acknowledges no commit, not even to a local client. An adopted
+ *    primary gets such a setting here. Step 2 observes that the setting has taken effect.
  * 2. It writes its *epoch*, the number that the cluster gave this promotion, into the database. From then on
  *    its data ranks above that of every earlier primary.
  * 3. It waits until all standbys of the in-sync set have that write, and so everything before it, including
@@ -18,15 +18,17 @@
  * After a failure before step 4, a promoted standby has acknowledged nothing, so no write is lost when
  * another in-sync node is promoted instead. An adopted primary did acknowledge writes before step 1, outside
  * the cluster. Those are known to be on other nodes only after step 3. From step 4 on, the in-sync standbys
- * have whatever the server acknowledges.
+ * have whatever the server acknowledges. If the set has no standby, this node is the only one that may be
+ * promoted. None of this covers a client that lowers `synchronous_commit` or cancels the wait of its commit:
+ * such a commit returns without any standby, and a failover can lose it.
  *
  * Recovery is ended only while the node has the *right* to run the service: its leases on membership, quorum
  * and ticket last until `rightUntil`. Opening needs no such check. If this primary has been replaced
- * meanwhile, its successor is one of the standbys that it waits for, and confirms none of its commits any
- * more. Nor can this primary stop waiting for the successor: only a membership with quorum and the ticket can
- * change the set, and that membership knows the successor's newer set (SPEC RS5, RS6, RS20). The exception is
- * an operator who accepts a loss and chooses a node outside the set. Then only the end of the right stops
- * this primary.
+ * meanwhile, its successor is one of the standbys that it waits for. A promoted server streams no WAL, so the
+ * successor confirms none of its commits any more. Nor can this primary stop waiting for the successor: only
+ * a membership with quorum and the ticket can change the set, and that membership knows the successor's newer
+ * set (SPEC RS5, RS6, RS20). The exception is an operator who accepts a loss and chooses a node outside the
+ * set. Then only the end of the right stops this primary.
  */
 
 import type { AdjustedInstant } from "../../../../protocol/units.ts"
@@ -45,8 +47,12 @@ import { endRecovery } from "./recovery-end.ts"
 import { hold, untilStandbysHaveAll } from "./waiting.ts"
 
 /**
- * `reported` is the offset for which the cluster chose this node, or 0. The promotion fails if the WAL is
- * shorter than that.
+ * The caller has already put the standbys to wait for into the server's settings (`waitsFor`; SPEC RS8).
+ *
+ * `reported` is the WAL offset that this node last reported to the cluster, which may have chosen it for that
+ * offset. The promotion of a standby fails if its WAL has become shorter since. The offset is 0 if none was
+ * reported, which skips only this comparison. The node is in sync either way, and `endRecovery` still checks
+ * that all its WAL is replayed.
  */
 export async function promote(
   instance: Instance,
@@ -56,7 +62,8 @@ export async function promote(
   reported = 0,
 ): Promise<void> {
   const withRight = async (action: () => void): Promise<void> => {
-    // On a busy machine the right may lapse briefly. If it is not renewed, the core stops the service.
+    // On a busy machine the right may lapse briefly, so this waits for its renewal. If none comes, the agent
+    // stops the service, which aborts `signal`.
     await until(signal, () => {
       if (monotonicNow() >= rightUntil()) return undefined
       action()
@@ -68,8 +75,11 @@ export async function promote(
     if (problems.length > 0) throw new Error(problems.join("; "))
   }
   const replay = await instance.within("the first query", signal, () => replayIfAnswered(instance))
-  // `replay` describes the server's recovery. It is undefined if the server does not answer yet. The settings
-  // are then checked after the end of recovery, which is still before the server opens.
+  // `replay` describes the server's recovery. It is undefined if the server accepts no connections yet, or if
+  // it is set up as a standby (step 1) and fails to answer at once. A running primary that is to be adopted
+  // is waited for if it is merely slow. Without an answer, the server is treated as a standby, and its
+  // settings are checked after the end of recovery. If it was a primary after all, step 2 still does not go
+  // on before it has seen a commit block.
   if (replay !== undefined) await checkSettings()
   // Connect before the promotion, because clients have to wait for this session's first write.
   let session = replay && instance.connect()
@@ -116,13 +126,15 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
   try {
     await untilStandbysHaveAll(instance, signal)
     const { waitsFor } = instance.settings()
-    // Step 4. `waitsFor` names the standbys that the cluster has ordered this server to wait for. They are
-    // recorded as `complete`, that is, known to have every acknowledged write. A primary streams from no
-    // `source`.
+    // Step 4. `waitsFor` names the standbys that the cluster has ordered this server to wait for. The list
+    // may have changed during step 3, but that step compared the current list with the standbys' positions
+    // after its last query, and nothing has waited for I/O since. So all of them are recorded as `complete`,
+    // that is, known to have every acknowledged write. A primary streams from no `source`.
     instance.change({ phase: "open", source: "", complete: waitsFor })
-    // With `alone = "wait"` and too few standbys, the server waits for a `missing` one that does not exist.
-    // The agent then cancels its own wait, which would not end. That is safe: the epoch is committed locally,
-    // the real standbys have it since step 3, and the commits of clients stay blocked.
+    // An operator can configure a service to take no writes while too few standbys are in sync (SPEC RS11.1).
+    // The list then includes `missing`, a name that no standby has, so the first write would wait for ever.
+    // The agent cancels that wait. That is safe: the epoch is committed locally, the real standbys have it
+    // since step 3, and the commits of clients stay blocked.
     if (waitsFor.includes(missing)) await write.withdraw()
     else await write.acknowledged()
     // Only a standby needs the file with the replication password. Here it would only get into backups.
