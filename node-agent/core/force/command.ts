@@ -11,9 +11,6 @@
  * A force is only as safe as the assertion. If a named node still runs a service, that service may be active
  * twice until the two sides hear of each other (`notices.ts`, `at-witness.ts`). So this file refuses whatever
  * it can see to be false or needless, and makes the operator name every absent node.
- *
- * In stored names, `voiceEpoch` is the quorum epoch: the number that orders the decisions of a site's
- * successive memberships.
  */
 
 import { elapsed, epoch, type Instant, type NodeId } from "../../../protocol/units.ts"
@@ -51,8 +48,9 @@ function resultOf(step: ServiceStep, { off, isTrial }: ForceCommand): CommandRes
   // A dry run stops after the checks.
   if (isTrial === true) return { kind: "done", message: "quorum can be forced" }
   const id = `${self.id}.${node.incarnation}.${node.nextEvent}`
-  // The absent nodes may have reached epochs that this node has never seen. The forced state must outrank
-  // them, and also an earlier force that this node obeys. `epochLeap` is a generous margin for that.
+  // The quorum epoch (stored as `voiceEpoch`) orders the decisions of a site's successive memberships. The
+  // forced epoch must exceed those that only the absent nodes know, and that of an earlier force that this
+  // node obeys. This assumes that the absent nodes are fewer than `epochLeap` epochs ahead (SPEC FQ3).
   const forcedEpoch = epoch(Math.max(node.ordered.voiceEpoch, node.forced?.force.epoch ?? 0) + epochLeap)
   // This node now tells all peers of the force, and forms a new membership, which is forced (`notices.ts`).
   obey(step, { id, anchor: self.id, site: self.site, off, epoch: forcedEpoch, at: node.wall }, now)
@@ -71,7 +69,8 @@ export function silentNodes(node: ServiceState, now: Instant): readonly NodeId[]
 
 /**
  * The peers that are neither in this membership nor in that of another site that is heard. The operator need
- * not vouch for the members of such a site, because the notice of the force reaches them.
+ * not vouch for the members of such a site. They get the notice of the force and leave the tickets to this
+ * site, and the command is refused if that site is heard to hold one (`whyNeedless`).
  */
 function absentNodes(node: ServiceState): readonly NodeId[] {
   return [...node.peers.keys()].filter(
@@ -80,8 +79,8 @@ function absentNodes(node: ServiceState): readonly NodeId[] {
 }
 
 /**
- * How many ms the node must still be silent. The wait covers the duration of a site's vote for a ticket, so
- * that the sites' votes which the node asked for when it was last heard have expired. A node that was never
+ * How many ms the node must still be silent. The node may have asked other sites for their votes on a ticket
+ * when it was last heard, so the wait lasts at least until such votes have expired. A node that was never
  * heard has been silent since `runningSince`, the start of this agent or of an older fellow member.
  */
 function silenceLeft(node: ServiceState, id: NodeId, now: Instant): number {
@@ -148,7 +147,7 @@ function mayBeOlder(node: ServiceState, id: NodeId): boolean {
  */
 function whyNeedless(node: ServiceState): string | undefined {
   const { view, witness, forced } = node
-  // Of the tickets that this site and others may hold, another site's heartbeats say that it holds one.
+  // Another site is in charge if its heartbeats say that it holds a ticket that this site may hold too.
   for (const state of sharedTickets(node)) {
     const holder = holderHeard(node, state)
     if (holder !== undefined) return `site ${holder} is online and holds ticket ${state.ticket}`
@@ -156,9 +155,11 @@ function whyNeedless(node: ServiceState): string | undefined {
   // This node obeys a force whose anchor is not in its membership. It has yielded its quorum or its tickets,
   // whatever the votes say, so only a new force can help if that anchor is lost.
   if (forced !== undefined) return undefined
-  // The witness's vote is usable if the coordinator reaches the witness, and this node can decrypt the
-  // operators' orders and the checkpoint (`memo`) stored there. Also, the witness must not be refusing claims
-  // (`reason`), be distrusted as replaced or rolled back (`quarantine`), or report a force (`forcedBy`).
+  // The witness's vote is usable if all of this holds:
+  // - The coordinator reaches the witness.
+  // - This node can decrypt the operators' orders and the site's checkpoint (`memo`) that are stored there.
+  // - The witness does not refuse claims (`reason`), is not distrusted as replaced or rolled back
+  //   (`quarantine`), and reports no force (`forcedBy`).
   const hasWitness =
     node.config.witness !== undefined &&
     coordinatorUplink(node) === "ok" &&

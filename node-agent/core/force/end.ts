@@ -6,18 +6,19 @@
  * membership could be in the same position:
  *
  * 1. Ordinary votes give the site quorum and each ticket that it holds, so no right depends on the force.
- * 2. What was decided meanwhile is stored where a successor would look for it. That is the *memo*, the site's
- *    checkpoint at the witness, if quorum needs the witness. For an in-sync set (the replicas that have every
- *    acknowledged write) that the site has made at its current ticket epoch, it is a majority of the ticket's
- *    voters.
+ * 2. What was decided meanwhile is stored where a successor would look for it. If quorum needs the witness,
+ *    the site's checkpoint there (the *memo*) is up to date. And a majority of the ticket's voters has each
+ *    in-sync set (the replicas that have every acknowledged write) that the site has made at its current
+ *    ticket epoch.
  *
- * So that services can still start afterwards, enough voters must also answer for each ticket that the site
- * may hold but does not.
+ * Enough voters must also answer for each ticket that the site may hold but does not, so that the services of
+ * that ticket can still start afterwards.
  *
  * The coordinator then sends `unforce` in the ring's total order. From that moment it stores new decisions at
- * the voters first, so that none escapes the second condition. Each member stores the outcome before the
- * message is delivered. Until then a restart undoes the force (`undo.ts`). The *anchor* is the node that took
- * the operator's command.
+ * the voters first, so that none escapes the second condition. Each member stores the outcome when it
+ * receives the message, and a member that restarts before that write undoes the force (`undo.ts`). Once the
+ * message is delivered, the ordinary rules apply, so a vote that was lost in the meantime costs the site its
+ * rights as it would without a force.
  */
 
 import { viewStanding, winsTicket } from "../../../protocol/configuration/votes.ts"
@@ -68,14 +69,14 @@ export function completeIfDue(step: ServiceStep): void {
   // Only the coordinator decides, and only while it has quorum and no change of ring, role or grant is under
   // way (`isDriving`).
   if (!isDriving(node) || !hasQuorum(node, now)) return
-  // Counted by real votes only, the membership has no quorum now.
+  // The force stays while the membership would have no quorum by real votes alone.
   if ((votedQuorumUntil(node) ?? now) <= now) return
-  // An in-sync set or an assignment is ordered but not delivered, so the checks below would miss it.
+  // The checks below would miss an in-sync set or an assignment that is ordered but not yet delivered.
   if (view.settling.size + view.assigning.size > 0) return
-  // A ticket still depends on the force.
+  // The force stays while a ticket depends on it.
   if (!hasVotedTickets(step)) return
-  // The memo at the witness differs from the one for the current state. A majority needs no memo, because it
-  // shares a node with any later quorate membership.
+  // The force stays until the memo at the witness describes the current state. A majority needs no memo,
+  // because it shares a node with any later quorate membership.
   if (view.standing.kind === "needs-witness" && view.memo.stored?.text !== memoText(node, [])) return
   // `beginAct` marks the message as under way, which ends `decidesAlone` at once.
   if (beginAct(node, "unforce")) order(step, { kind: "unforce" })
@@ -96,10 +97,11 @@ export function hasVotedTickets(step: ServiceStep): boolean {
       return (
         !wantsToClaim(step, state) && hasVoters(node, state, doesWitnessAnswer && witnessInReach(step, state))
       )
-    // Held here, perhaps only by the force. The unexpired votes at the current epoch must be a majority:
-    // those of the sites (`votesStatus`) and that of the witness. And a majority must have stored each
-    // in-sync set that this site has made at that epoch (`isOfThisGrant`). A set from an earlier epoch or
-    // another site is not waited for, because an ordinary holder also begins with such a set.
+    // The site holds the ticket, perhaps only by the force. The unexpired votes at the current epoch must be
+    // a majority: those of the sites (`votesStatus`) and that of the witness. And a majority must have stored
+    // each in-sync set that this site has made at that epoch (`isOfThisGrant`). A set from an earlier epoch
+    // or another site is not waited for. An ordinary holder also begins with such a set, and the usual rules
+    // for a new holder apply to it (`set-reports.ts`).
     const vote = state.votes.get(witnessVoter)
     const hasWitness = vote?.epoch === state.epoch && vote.until > now
     const areSetsStored = replicatedOn(node, state.ticket).every((service) => {
@@ -131,7 +133,10 @@ export function dropForce(step: ServiceStep, outcome: ForceOutcome): void {
   forgetHeld(step.node)
 }
 
-/** `unforce` is delivered, so all members have stored the end. The post tells the witness. */
+/**
+ * `unforce` is delivered, so all members have stored the end. Only the anchor, the node that took the
+ * operator's command, raises the event. The next post tells the witness.
+ */
 export function afterUnforce(step: ServiceStep): void {
   const { node } = step
   if (node.forced?.force.anchor === node.self.id)

@@ -2,29 +2,28 @@
  * How a forced quorum spreads, and which side continues when the absent nodes are heard again (SPEC FQ4, FQ5,
  * FQ7).
  *
- * An operator has told one node, the *anchor*, that the absent nodes are off, and its membership acts without
- * their votes. Those nodes may boot later and form a quorum of their own, or the operator may have been
- * wrong. So each node that *obeys* the force keeps sending all peers a *notice* with the force's age. The
- * receiver compares that age with its own history:
+ * An operator has told one node, the *anchor*, that the absent nodes are off. A membership with the anchor is
+ * *forced* (`isForced`), and acts without their votes. But the *named* nodes (`off`) may boot later and form
+ * a quorum of their own, or the operator may have been wrong. This file cannot prevent that split brain. It
+ * ends it once the two sides hear each other, and `overlap.ts` raises the alert.
  *
- * - If it was off or not acting, or was not said to be off, it *yields*: it obeys too, and sends the same
- *   notice back. At the anchor's site it then has no quorum without the anchor. At another site it leaves the
- *   tickets to the anchor's site.
- * - If it was said to be off, but ran and acted all along, it *refutes* the force. The forced side stops its
- *   services, restarts, and discards what it decided (`undo.ts`).
+ * Each node that *obeys* the force (`node.forced`) keeps sending all peers a *notice* with the force's age.
+ * An age is a duration, so no clocks are compared. The receiver normally does one of two things:
  *
- * There are three exceptions. A node that knows the force to be over, such as its restarted anchor, says so
- * instead. Of two forces, a forced membership refutes the later one, but a node that merely obeys the earlier
- * one switches to the later. And a node that hears a third site hold a ticket does not yield, and leaves the
- * answer to that site.
+ * - It *refutes* the force if it is named, but was running before the force began and has acted since
+ *   (`isActing`). The nodes of the forced site then stop their services, restart, and discard what they
+ *   decided (`undo.ts`).
+ * - Otherwise it *yields*: it obeys too, and sends the same notice. At the anchor's site it then has no
+ *   quorum without the anchor. At another site it leaves the tickets to the anchor's site.
  *
- * A force has far higher epochs, which would displace the state of a side that ran all along. So a node that
- * was said to be off (it is listed in `off`) is `unmet` until it has yielded, and exchanges only messages
- * about the force with this node. An agent that is too old to answer is let in regardless (`tickForce`). Ages
- * are durations, so no clocks are compared.
+ * Both answers only take rights away from one side, so neither can add a second owner of a service. The
+ * choice decides which side's work survives. The epochs of a force are far higher, and would displace the
+ * state of the other side before that choice is made. So a node that obeys a force treats each named node as
+ * `unmet` until that node has yielded, and exchanges only messages about the force with it. The exception is
+ * an agent that is too old to answer (`tickForce`).
  *
- * This ends a split brain after a false assertion, but cannot prevent it. `overlap.ts` raises the alert.
- * `node.forced` is the force that this node obeys, and `isForced` says that its membership has the anchor.
+ * `outcomeOf` and `mayYield` handle the rarer cases: the force is over already, two forces meet, or a third
+ * site holds a ticket.
  */
 
 import { after, elapsed, epoch, type Instant, instant, millis, type NodeId } from "../../../protocol/units.ts"
@@ -83,8 +82,8 @@ export function tickForce(step: ServiceStep): void {
   if (forced.nextNotice > now) return
   // An agent whose protocol version is below `forcesQuorum` can neither yield nor refute, so it would stay
   // cut off for ever. It is let in, and the forced epochs prevail, which stops its services even if it ran
-  // all along. That is a known limit. The command is refused while such an agent is known, so it takes the
-  // downgrade of an absent node (SPEC FQ11.3). A node whose version is unknown stays cut off.
+  // all along. The command is refused while such an agent is known, so this happens only if a node was
+  // downgraded while it was absent (SPEC FQ11.3). A node whose version is unknown stays cut off.
   const unmet = forced.unmet.filter((id) => (versionWith(node.sessions, id) ?? forcesQuorum) >= forcesQuorum)
   updateHeld(node, { unmet, nextNotice: after(now, noticeInterval) })
   for (const id of node.peers.keys()) sendNotice(step, id)
@@ -155,13 +154,15 @@ export function outcomeOf(
   // The outcome is known already.
   if (pastForce?.id === id) return pastForce
   // This node is the anchor and does not know the force, so it has restarted since. A force is kept in memory
-  // only, and *lapses* with that restart.
+  // only, and *lapses* with that restart. Only the latest outcome is stored, so an older force counts as
+  // lapsed too, however it ended.
   if (anchor === self.id) return { id, outcome: "lapsed" }
-  // Of two forced sides, the earlier one continues. If they began within the delay of a notice, each may
-  // refute the other, and both stop. Any other node refutes only if it was said to be off, but it or a fellow
-  // member was running before the force began (`runningSince`), and it has acted since then (`actedAt`).
-  // Because `since` may be late, acting up to `delayMax` earlier counts too. A needless refutation stops the
-  // forced side, and gives this node no right that it did not have.
+  // A member of a forced membership refutes a later force. A notice's delay makes the other force seem later,
+  // so two forces that began almost together may refute each other. Both sides then stop.
+  // Any other node refutes only if it is named, it or a fellow member was running before the force began
+  // (`runningSince`), and it has acted since then (`actedAt`). Because `since` may be late, acting up to
+  // `delayMax` earlier counts too. A needless refutation stops the forced side, and gives this node no right
+  // that it did not have.
   const ranAllAlong = isForced(node)
     ? forced !== undefined && forced.since < since
     : off.includes(self.id) && runningSince < since && actedAt !== undefined && actedAt > since - delayMax
@@ -175,14 +176,15 @@ export function outcomeOf(
 
 /** Whether this node may obey a force that it cannot refute. */
 function mayYield(node: ServiceState, { site }: Force, since: Instant): boolean {
-  // A later force replaces an earlier one: the operator has repeated the command, because the first anchor is
-  // lost. A member of a forced membership keeps its own force. It gets here only if the other force is no
-  // later than its own, and then the other side answers this node's notices with a refutation.
+  // This node obeys another force already. Outside a forced membership it switches to the later force, on the
+  // assumption that the operator has repeated the command because the first anchor is lost. A member of a
+  // forced membership keeps its own force. It gets here only if the other force is no later than its own, and
+  // leaves it to the other side to refute this node's force.
   if (node.forced !== undefined) return !isForced(node) && node.forced.since < since
-  // If a site other than the forced one is heard to hold a ticket, that site refutes or yields first. By
-  // yielding now, this node would pass the forced epochs on to it, and stop a holder that ran all along.
-  // `sharedTickets` are those that this site and others may hold, and `holderHeard` is the other site whose
-  // heartbeats say that it holds one.
+  // If a site other than the forced one is heard to hold a ticket, this node waits. That site is sent the
+  // notices too, and refutes or yields first. By yielding now, this node would pass the forced epochs on to
+  // it, and stop a holder that ran all along. `sharedTickets` are those that this site and others may hold,
+  // and `holderHeard` is the other site whose heartbeats say that it holds one.
   return sharedTickets(node).every((state) => (holderHeard(node, state) ?? site) === site)
 }
 

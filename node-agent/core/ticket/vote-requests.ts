@@ -12,9 +12,12 @@
  * A site has many nodes but one vote. So only the coordinator (Pacemaker's DC) of a membership with quorum
  * decides, and it does not grant the vote here. It sends the vote round the ring in total order (`order`),
  * and the answer goes out when every member has stored it (`site-vote.ts`). Refusing or not answering is
- * always safe, because the claimant just asks again. The rules do not hold against an operator who forces
- * quorum, and the last one needs the site to keep its highest epoch on some disk or at the witness
- * (`start.ts`).
+ * always safe, because the claimant just asks again.
+ *
+ * The argument has limits. An operator who forces quorum overrides it. The second rule cannot be checked for
+ * an older agent that names no duration (`oldTtl`). The third rule needs the site to keep its highest epoch
+ * on some disk or at the witness (`start.ts`). Sites whose files list different voters are a case of their
+ * own (`differs`).
  *
  * Names that are stored or sent: `pledge` is a site's vote, `mandateTtl` its duration, and `voice` the quorum
  * that the witness lends to half of a site. A `view` is a membership. `knownEpoch` is the highest epoch that
@@ -44,10 +47,10 @@ export function answerVoteRequest(step: TicketsStep, from: NodeId, request: Vote
   // A message on its way round the ring is about to bring an earlier membership's state, announce quorum or
   // change the coordinator. A decision now could rest on outdated votes.
   if (isHeldUp(node.view)) return
-  // A vote tells a new holder of the operator's standing orders, such as a stopped service. So it waits until
-  // the coordinator has collected those of all members (SPEC OR4). The site's own claim, and a site that has
-  // its vote already, need not wait, because neither is a new holder that depends on this answer for the
-  // orders.
+  // A new holder learns from its voters of the operator's standing orders, such as that a service must stay
+  // stopped. So this site gives no vote until the coordinator has collected the orders of all members, or
+  // that wait has timed out (SPEC OR4). Two requests need not wait: the site's own, and that of a site which
+  // has this vote already.
   if (from !== node.self.id && awaitsOrders(node) && boundTo(state, now)?.site !== request.site) return
   const refusal = refusalOf(step, state, request)
   if (refusal !== undefined) {
@@ -79,8 +82,9 @@ function refusalOf(step: TicketsStep, state: TicketState, request: VoteRequest):
   if (state.ordering !== undefined && state.ordering.site !== request.site) return "pledging-to-other"
   // The site may have given a vote that it no longer remembers.
   if (!mayVote(node, now)) return "amnesia"
-  // This site claims the ticket itself, and has no majority yet. It votes for itself last, so if the other
-  // voters choose the rival, it can still vote for the rival once its own claim has ended.
+  // This site claims the ticket itself, and has no majority yet. It keeps its vote for its own claim, which
+  // is policy and not needed for safety. It casts that vote last, so if the other voters choose the rival, it
+  // can still vote for the rival once its own claim has ended.
   if (state.claimingSince !== undefined && request.site !== node.self.site) return "claims-itself"
   // The epoch has to rise, except in a renewal of the site's highest vote. A vote that is being ordered
   // counts as given. A returning member may bring an older vote, which binds the site but is not renewed.
@@ -94,8 +98,9 @@ function refusalOf(step: TicketsStep, state: TicketState, request: VoteRequest):
 
 /**
  * Whether the two sites might count different voters or durations, because each derives them from its own
- * configuration. After a live change at either site, both need the same one (SPEC LC7). A request has the
- * checksum in `configuration` if a ring agreed on it in a live change (`confirmed`), and otherwise in `file`.
+ * configuration. If either configuration comes from a live change, the two checksums must be equal (SPEC
+ * LC7). A request has the checksum in `configuration` if a ring agreed on it in a live change (`confirmed`),
+ * and otherwise in `file`.
  */
 function differs(
   node: TicketsState,
@@ -104,9 +109,11 @@ function differs(
   const { checksum, confirmed } = markOf(node)
   // The claimant's file places this node in another site, so the vote would be counted for that site.
   if (voter !== node.self.site) return true
-  // The site asks itself, or both use plain files. Those may differ while they are edited one after another.
-  // A longer TTL is then refused separately, and a service whose ticket has other voters in the new file does
-  // not start until all its sites have that file (`edited-services.ts`).
+  // The site asks itself, or neither configuration comes from a live change. The files may then differ,
+  // because the operator edits them one after another. `isCountedLonger` refuses a longer TTL. If the files
+  // list different voters, two majorities need not overlap, so the service is protected instead of the
+  // ticket: it does not start under the new file until all sites of its old and its new ticket have that file
+  // (`edited-services.ts`).
   if (site === node.self.site || (!confirmed && configuration === undefined)) return false
   return (configuration ?? file) !== checksum
 }
@@ -119,9 +126,9 @@ const oldTtl = millis(10_000)
 
 /**
  * Whether a claimant with another file or other defaults would rely on the vote for longer than it binds this
- * site. No other voter would prevent a second holder then, because the witness's vote is idle, and free for
- * any site, while the holder has a majority of sites (SPEC M2, M12). The site itself, and a claimant with the
- * same checksum, count with this site's TTL.
+ * site. This site could then vote for a second holder while the first still counts the vote. The witness
+ * would not prevent that, because a holder with a majority of sites leaves the witness's vote free for any
+ * site (SPEC M2, M12). The site itself, and a claimant with the same checksum, count with this site's TTL.
  */
 function isCountedLonger(
   node: TicketsState,
@@ -133,8 +140,10 @@ function isCountedLonger(
 
 /**
  * Whether the site remembers its votes. A member that lost its state file has "amnesia" until any vote that
- * it may have stored has expired. The membership must have quorum without such members, so that it includes
- * one that stored the last vote, or has read that vote at the witness (SPEC M9).
+ * it may have stored has expired. The membership must have quorum without such members (SPEC M9). Its other
+ * members and the witness then overlap the quorum that gave the last vote. So either one of those members has
+ * stored that vote, or it is in the site's checkpoint at the witness, which a membership that needs the
+ * witness writes before it announces a vote (SPEC M3).
  */
 export function mayVote(node: TicketsState, now: Instant): boolean {
   const { view } = node

@@ -3,10 +3,11 @@
  * whether it is in the in-sync set (the nodes that have every acknowledged write), and why writes or a
  * promotion wait.
  *
- * Nothing is promoted or replaced because of this. But operators choose from it which data to keep, so it
- * must not claim more than is known. It shows no node as in sync if the set is about another data directory,
- * if a forced quorum may have missed a newer set, or if a mark shows that writes were taken under a forced
- * quorum that has since been undone.
+ * The cluster takes no decision from this status. But operators use it to choose which data to keep, so it
+ * must not claim more than is known. It shows no node as in sync in three cases:
+ * - The set was made when the service had other data directories.
+ * - An operator has forced quorum, and the absent nodes may know a newer set.
+ * - Writes were taken under a forced quorum that has since been undone, so the data has two histories.
  *
  * A *position* is the epoch of the last primary that wrote, and an offset. A *mark* (high-water mark) is a
  * position that all in-sync nodes are known to have had on disk. Data that ends before it was rolled back.
@@ -174,8 +175,8 @@ function markStatus(
 
 /**
  * Whether the mark was made under a forced quorum that the set knows nothing of. A force raises the quorum
- * epoch by `epochLeap` (SPEC FQ3), so it shows as a gap between the two. Half a leap is enough, because the
- * absent nodes may have counted on before the set was made.
+ * epoch by `epochLeap` (SPEC FQ3), so the mark's quorum epoch is then far above the set's. The test asks for
+ * only half a leap, because the other nodes may have raised their own epoch before they made the set.
  */
 function isOfUndoneForce(mark: HighWaterMark, set: InSyncSet | undefined): boolean {
   if (set?.history === undefined || mark.history <= set.history) return false
@@ -283,7 +284,6 @@ function roleOf(
   // `isPrimaryGone`: the primary's site has named none in its latest report.
   if (primary === undefined || reported?.isPrimaryGone === true) return "waiting"
   if (id === primary.node) return primary.isOpen ? "primary" : "opening"
-  // A replica stops receiving to give its position, whatever a silent site reported last.
   const { view } = node
   // The primary is out of reach, and this replica has given its position, for which it stops receiving. So it
   // does not follow, whatever the primary's site reported last.

@@ -1,13 +1,12 @@
 /**
- * Handles what other sites send over the WAN: heartbeats, answers to requests for votes, and releases of
- * tickets (SPEC M8).
+ * Handles what other sites send over the WAN: answers to requests for votes, releases of tickets, and the
+ * signs of life and the votes in their heartbeats (SPEC M8). `site-frames.ts` dispatches the messages.
  *
  * Sites share no ring. Each site's coordinator (Pacemaker's DC) sends to all nodes of the others, and any
  * message may be lost or late. A site holds a ticket while a majority of the voters votes for it at one
  * epoch, which is like a Raft term. The three kinds of message carry different weight:
- * - Heartbeats, and the silence when they stay away, decide nothing about who holds a ticket. They tell a
- *   site when a claim is worth trying. Silence never frees a vote, so a wrong suspicion makes no second
- *   holder.
+ * - Heartbeats and their absence decide nothing about who holds a ticket. They tell a site when a claim is
+ *   worth trying. Silence never frees a vote, so a wrong suspicion makes no second holder.
  * - A granted vote is timed from when its request was first sent, so a late answer gives no extra time.
  * - A release frees this site's vote early. The holder sends it only after all its members have stopped
  *   counting the votes, and it names the epoch, so a late one cannot free a newer vote. If it is lost, the
@@ -94,8 +93,9 @@ export function boundHere({ node, now }: TicketsStep): readonly (readonly [numbe
  */
 export function onAnswer(step: TicketsStep, message: SiteMessage & { readonly kind: "pledge-answer" }): void {
   const { node, now } = step
-  // The voter knows that the previous epoch was released with all services stopped, which spares the fencing.
-  // That is a fact about the past, so it stays true however late the answer is.
+  // The voter knows that the epoch just below the requested one was released with all services stopped. A
+  // holder at the requested epoch then need not wait for the other sites' nodes to be fenced. The release is
+  // a fact about the past, so it stays true however late the answer is.
   if (message.followsRelease === true)
     updateTicket(node, message.ticket, ({ releasedEpoch }) => ({
       releasedEpoch: epoch(Math.max(releasedEpoch, message.epoch - 1)),
@@ -165,8 +165,8 @@ export function nextSiteWork(node: TicketsState): Instant | undefined {
 }
 
 /**
- * A shorter silence raises no event. When both sites report each other as unreachable, operators are paged at
- * once for a cut WAN, and a brief outage is not worth that.
+ * A shorter silence raises no event. Events from both sites that the other is unreachable page the operators
+ * at once, and a brief outage of the WAN is not worth that.
  */
 const reportedSilenceMin = millis(1_500)
 
