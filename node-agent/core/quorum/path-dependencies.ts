@@ -1,11 +1,12 @@
 /**
- * Finds out whether a member's path to a voter depends on something that fails together with the need for
- * that vote (SPEC W25).
+ * Finds out whether a failure that makes a member need the vote of the witness or of another site would also
+ * cut its network path to that voter (SPEC W25).
  *
  * For example, a node may reach the witness through a gateway that is a virtual IP of this cluster, or an
  * address of its peer. When the peer dies, the node needs the witness's vote and has just lost the path to
- * it. Members report their routes, and this file compares each gateway, source and server address with the
- * addresses of services and nodes. The one that has the address is its *provider*.
+ * it. Members report their routes. Each has up to three addresses: the gateway, the source, and the server
+ * (the witness, its proxy or a name server). This file looks for the service or node that has such an
+ * address, and calls it the *provider*.
  *
  * The result goes only into the status and the forecast of failures. No right depends on it, so a mistake
  * gives a false or a missing warning.
@@ -76,7 +77,8 @@ function providerOf(
     )
   })
   if (service !== undefined) return { kind: "service", service }
-  // Behind NAT, `wan` is an address of the site's router.
+  // Behind NAT, `wan` is an address of the site's router and `wanBind` the node's own, so at this site only
+  // the latter counts. A node of another site is known only by its `wan` address.
   const addressesAt = (peer: NodeConfig) =>
     peer.site === self.site
       ? [
@@ -88,7 +90,10 @@ function providerOf(
   return other && { kind: "node", node: other }
 }
 
-/** The loss of these sites, with each service that may run there and is not assigned here. */
+/**
+ * The loss of these sites. It takes away their nodes, and each service that may be running there: one that is
+ * configured for a node of theirs and is not assigned to a member here.
+ */
 export function outageOfSites(node: QuorumState, sites: readonly SiteId[]): Outage {
   return (provider) =>
     provider.kind === "node"

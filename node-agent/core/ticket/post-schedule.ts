@@ -12,8 +12,9 @@
  *   witness's votes are then "idle" or "at rest", with a TTL of `restTtl`.
  * - If another site tells the witness that this one is alive, most keepalives are skipped too.
  *
- * This is only policy. Leases expire by the clock, so a post that comes too late can delay a takeover or let
- * a lease lapse, but never extends a right.
+ * This is only policy. A holder counts its lease from before it sent the renewal, and a watcher from after it
+ * saw that renewal. So a late post can let a lease lapse or delay a takeover, but never extends a right or
+ * shortens a wait.
  *
  * Names that are stored or sent: `voice` is a site's quorum, `voiceTtl` the TTL of the witness's votes, and
  * `shedding` means that the witness is saving its quota. A membership's `standing` says whether it has quorum
@@ -59,17 +60,21 @@ export function nextSummary(node: TicketsState, now: Instant): Instant {
   if (node.view?.standing.kind === "needs-witness" && !hasQuorum(node, now)) return nextQuorumClaim(node)
   // The witness has named no longer interval for keepalives.
   if (quiet === undefined || quiet <= interval) return nextPost
-  // The regular post is put off by as much as the pace exceeds the interval.
+  // `nextPost` is one interval after the last post, so this is one `pace` after it, and never earlier.
   return after(nextPost, millis(Math.max(0, paceOf(node, now) - interval)))
 }
 
-/** A quorum lease is claimed as soon as it has been waited out (SPEC W16.5). */
+/**
+ * When a membership that lacks the witness's vote posts next: at `nextPost`, or earlier if its claim of the
+ * quorum lease can succeed earlier (SPEC W16.5).
+ */
 function nextQuorumClaim(node: TicketsState): Instant {
   const { nextPost, sent, counter } = node.witness
   const lastPost = sent.get(counter)?.at
   const cold = isColdHalf(node) ? coldClaimsFrom(node) : undefined
-  // Half of a site that has had no quorum since it started is "cold": an operator may have forced quorum on
-  // the other half. The cold half posts its claim when the witness could have learnt of that (SPEC FQ6).
+  // A membership is a "cold half" if it lacks a majority and no member has had quorum since its agent
+  // started. An operator may have forced quorum on the absent nodes. So it may claim only from `cold` on,
+  // when the witness has been answering for long enough to have heard from them (SPEC FQ6).
   if (cold !== undefined && lastPost !== undefined && lastPost < cold)
     return instant(Math.min(nextPost, cold))
   const end = waitedOutAt(node, quorumLease(node.self.site))
@@ -173,7 +178,8 @@ function renewalOf(node: TicketsState, now: Instant): number {
     isShort &&
     view?.standing.kind === "needs-witness" &&
     [...tickets.values()].every((state) => isAtRest(node, state, now))
-  // The shortest lease that this site holds or watches sets the pace (SPEC W31).
+  // The shortest lease that this site holds or watches sets the pace. A lease that is free, idle or waited
+  // out does not count (SPEC W31).
   const ttls = [quorumLease(node.self.site), ...[...tickets.keys()].map(ticketLease)].flatMap((name) => {
     const lease = witness.watches.get(name)?.lease
     const binds = lease?.holder !== undefined && lease.ttl > restTtl && !waitedOut(node, name, now)
@@ -243,7 +249,10 @@ export function sitesHeard({ sites }: TicketsState): readonly SiteId[] {
   )
 }
 
-/** State of the site as the witness shows it to operators. */
+/**
+ * State of the site as the witness shows it to operators. `voice` follows the membership's standing, so it is
+ * "held" even while the membership still waits for the witness's vote.
+ */
 export function siteStateOf(node: TicketsState, view: View): SiteState {
   return {
     voice: view.standing.kind === "minority" && view.isForced !== true ? "not-held" : "held",

@@ -7,9 +7,11 @@
  * note of each node to its heartbeats to the other sites.
  *
  * No quorum or ticket rests on a note, and none makes a node eligible for promotion. The coordinator reads a
- * few (`hasNote`): to keep a replica that lacks writes out of the in-sync set (the nodes that may be
+ * few (`hasNote`): to keep a replica whose data is behind out of the in-sync set (the nodes that may be
  * promoted), and to decide how long a failover waits for an instance that is starting. A lost or stale note
- * is safe, because a promotion checks the data itself, whatever the notes say.
+ * is safe, because the checks that protect the data read no notes. A replica joins the set only when the
+ * primary confirms that it has all earlier writes (`join-and-leave.ts`). And a promotion compares the data
+ * with the highest position that is known to be acknowledged (`data-checks.ts`).
  *
  * A note's `effect` is, from harmless to worst: `info`, `fault` (the cluster is degraded), `slow-failover` or
  * `no-failover` (to this instance), and `unsafe` (a failover away from this primary could lose writes).
@@ -36,7 +38,7 @@ const topicBytes = 32
 const textBytes = 320
 const fixBytes = 180
 
-/** Returns the notes to keep, and raises an alert for each fault that is new. */
+/** Raises an alert for each new fault among the driver's notes, and returns them cut to a message's size. */
 export function takeNotes(
   step: ServiceStep,
   service: ServiceName,

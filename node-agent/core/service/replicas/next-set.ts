@@ -3,39 +3,44 @@
  * write, and so may be promoted (SPEC RS4, RS8, RS17, RS24). Runs on the coordinator (Pacemaker: DC).
  *
  * Patroni keeps such a list in etcd. Here the coordinator *orders* each set, that is, sends it in the ring's
- * total order, and each member stores it on disk. Any later quorate membership shares a member with this one,
- * or reads the witness's checkpoint (the *memo*), so it finds the set with the highest number.
+ * total order, and each member stores it on disk. Any later quorate membership of this site shares a member
+ * with this one, or reads the witness's checkpoint (the *memo*), so it finds the set with the highest number.
+ * Other sites are not on this ring. One site at a time holds the *ticket*, the right to run the service, as
+ * in Booth. Only that site decides sets, and the others store copies, which may lag.
  *
- * No acknowledged write is lost because of one rule: the primary waits for every node of every set from which
- * anyone could still promote. Each kind of change keeps it:
+ * No acknowledged write is lost because of one rule: no write is acknowledged without a node that anyone
+ * could still promote. Each kind of change keeps that rule:
  *
  * - While a primary runs, it waits for a node before the set includes it, and until the set without it has
  *   been delivered (`join-and-leave.ts`).
- * - Another site is not on this ring, and could win the ticket with an older set. So its nodes are first
- *   listed as `leaving`, and are still waited for. They are dropped once a majority of the ticket's voters
- *   (its sites and the witness) has stored that set. The next holder asks enough voters to learn of it.
  * - A new primary is assigned together with its set, and waits for those nodes from its first write on.
+ * - Another site could win the ticket with an older set, so its nodes leave in two steps. A set first lists
+ *   them as `leaving`, and the primary still waits for them. The next set drops them, once a majority of the
+ *   ticket's *voters* (its sites and the witness) has stored the first. A new holder asks enough voters to
+ *   overlap that majority, so it learns that those nodes must not be promoted (`set-reports.ts`).
+ * - A service's first sets, and those of older agents, name no `voters`, and nodes leave them in one step. A
+ *   new holder then promotes nothing until each site that may have made a later set has reported its last.
  *
- * The first set of a service has no predecessor to rely on (`candidates.ts`). After that, two changes give up
- * the guarantee, and both follow from an operator's action. `service accept-loss` reduces the set to a node
- * of the operator's choice. And a set *lapses* when its service is removed or gets another data directory.
- * `candidates.ts` then compares the data of all nodes, and the next set has only the chosen one.
+ * The first set of a service has no predecessor to rely on (`candidates.ts`). After that, only an operator
+ * can give up the guarantee, in two ways. `service accept-loss` reduces the set to a node of the operator's
+ * choice; under a forced quorum, it also lets nodes leave without the voters. And a set *lapses*, that is, no
+ * longer vouches for the data, when its service is removed or gets another data directory. `candidates.ts`
+ * then compares the data of all nodes, and the next set has only the chosen one.
  *
  * Fields of a set, besides `nodes` (the primary first) and `leaving`:
  *
  * - `joining` nodes are already waited for, but may lack earlier writes and are not promoted.
- * - `detached` nodes are in the set but do not replicate. They occur only with `alone = "wait"`, the setting
- *   that blocks writes while too few replicas are in sync. While the set lists one, the primary is ordered to
- *   acknowledge no write at all (`instance.ts`), so the node misses none.
+ * - `detached` lists those of `nodes` that do not replicate. The primary is ordered to acknowledge no write
+ *   at all while there is one (`instance.ts`), so they miss none. They occur only with `alone = "wait"`, the
+ *   setting that blocks writes anyway while too few replicas are in sync.
  * - `floor` is a position (a primary's epoch and an offset) that all its nodes have reached.
  * - `history` rises when the data may go back on purpose (`marks.ts`).
  * - `forks` says where the last primaries were promoted (`data-checks.ts`).
  * - `epoch` identifies the primary's assignment. `voters` names the ticket's voters when the set was made.
  *
- * The *ticket* is the right of one site to run the service, as in Booth. A *view* is the current membership
- * at this site. `setOf` is the set that this site has agreed on, and `newestSet` also considers what other
- * sites and the witness report. `awaitedIn` lists a set's in-sync, joining and leaving nodes: all that writes
- * wait for.
+ * A *view* is the current membership at this site. `setOf` is the set that this site has agreed on, and
+ * `newestSet` also considers what other sites and the witness report. `awaitedIn` lists a set's in-sync,
+ * joining and leaving nodes: all that writes wait for.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -70,9 +75,9 @@ import { hasLapsed, noPosition, scopeOf } from "./set-scope.ts"
 import { currentAssignment, missingReplicas, noSet, reportedBy, setOf } from "./sets.ts"
 
 /**
- * The sets to order now. They follow from the agreed state, and do not change until they are ordered. For a
- * removed service, newer sets from other sites are still stored, so that no outdated one is valid if the
- * service returns (SPEC RS26.5).
+ * Returns the sets that the coordinator should order now, and changes nothing itself. They include newer sets
+ * that other sites have for a removed service, so that no outdated one is valid if the service returns (SPEC
+ * RS26.5).
  */
 export function nextSets(node: ServiceState, now: Instant): readonly InSyncSet[] {
   return [...newerOfRemoved(node), ...nextSetsOfServices(node, now)]
@@ -89,17 +94,17 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
     if (underWay !== undefined) return [underWay]
     const set = setOf(node, service)
     // Another site has ordered a newer set, and all members here store it as it is. That needs no ticket,
-    // because it decides nothing new. A site that is new or has lost its state first waits until a ticket
-    // holder is certain which set is the newest, because it would otherwise vouch for a stale one as a voter
-    // (SPEC RS26.2).
+    // because it decides nothing new. But a site that is new or has lost its state first waits until a ticket
+    // holder is certain which set is the newest (`mayStore`). If it stored a stale one, it would tell the
+    // next holder that no newer set exists (SPEC RS26.2).
     const newest = newestSet(node, service)
     if (newest !== undefined && newest !== set) return mayStore(node, service, newest) ? [newest] : []
     const assignment = currentAssignment(record, view)
     // Another site may have a primary by now.
     if (!holdsTicketOf(node, service, assignment, now)) return []
-    // Second step of leaving: the voters have stored the first. A quorum that an operator has forced
-    // (`decidesAlone`) does without them, but only once the operator has also accepted the possible loss of
-    // writes for this service.
+    // The leaving nodes are dropped once a majority of the voters has stored the set that lists them. A
+    // quorum that an operator has forced (`decidesAlone`) does not wait for the voters, but only once the
+    // operator has also accepted the possible loss of writes for this service.
     if (
       set?.leaving !== undefined &&
       (isStoredByVoters(node, service, set) || (decidesAlone(node) && !needsAcceptedLoss(node, situation)))
@@ -116,8 +121,8 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
     if (next === undefined) return []
     const { nodes, joining, floor, detached = [] } = next
     const number = numberAfter(node, situation, set)
-    // `service remove` reduces the set in the same way as an accepted loss. The set is then *final*: it has
-    // lapsed, and records which node goes on outside the cluster (SPEC RS34).
+    // `service remove` reduces the set in the same way as an accepted loss, and marks it as final. A final
+    // set counts as lapsed, and only records which node goes on outside the cluster (SPEC RS34).
     const isFinal = assignment === undefined ? record.lossAccepted?.isFinal : undefined
     // The primary's epoch is recorded for `detachedPredecessor`, which needs it at the next failover.
     const waiting = {
@@ -135,9 +140,8 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
       assignment && reportedBy(view, service, assignment.owner)?.primary?.fork,
     )
     const bare = { service: service.name, number, nodes, joining, floor, ...waiting, ...forks, ...scope }
-    // A primary runs. Nodes of other sites that it has waited for so far can only become `leaving`. The
-    // *rules* name the ticket's voters, a majority of which must store that change. A set names none until
-    // all voters are able to store sets (SPEC RS29).
+    // A primary runs. Nodes of other sites that it has waited for so far can only become `leaving`.
+    // `rulesAfter` adds the set's `voters`, or none while not all of them are able to store sets (SPEC RS29).
     if (assignment !== undefined)
       return [withLeaving(node, { ...bare, ...rulesAfter(node, service, set) }, awaitedIn(set))]
     // A loss was accepted. It is unknown which nodes the other sites consider in sync, so all of theirs
@@ -153,8 +157,7 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
  */
 function withLeaving(node: ServiceState, set: InSyncSet, before: readonly NodeId[]): InSyncSet {
   // The set names no voters: the ticket has one site, or not all voters store sets yet. Nodes may then leave
-  // at once, because a new holder whose newest set names no voters promotes nothing until the site that made
-  // that set has reported its last one (SPEC RS29).
+  // at once, because a new holder waits for this site's last set before it promotes (SPEC RS29).
   if (set.voters === undefined) return set
   const leaving = before.filter((id) => siteOf(node, id) !== node.self.site && !awaitedIn(set).includes(id))
   return leaving.length === 0 ? set : { ...set, leaving }
@@ -256,9 +259,10 @@ export function setForAssignment(
     ...scope,
   }
   const ticket = node.tickets.get(service.ticket)
-  // Another site may have accepted a loss since the last epoch, in a set that no other voter has stored. So
-  // unless this site made the last set at its current ticket epoch (`isOfThisGrant`), all nodes of other
-  // sites that are not in the new set are listed as leaving.
+  // `before` has the nodes that another site might promote. If this site made the last set at its current
+  // ticket epoch (`isOfThisGrant`), they are in that set. Otherwise it may be any node, because another site
+  // may have accepted a loss in a set that no other voter has stored. Those that the new set omits become
+  // `leaving`.
   const before = ticket === undefined || isOfThisGrant(node, ticket, set) ? awaitedIn(set) : service.nodes
   return withLeaving(node, { ...next, ...rulesAfter(node, service, set) }, before)
 }
@@ -266,8 +270,9 @@ export function setForAssignment(
 /**
  * Keeps the last primary in the set as detached, if writes would be blocked without it anyway. It can then
  * still be promoted if the new primary fails too. That is safe if the new primary's data has the last
- * primary's epoch. All of that data then came from the last primary, which therefore lacks nothing that
- * clients can read (SPEC RS40.2).
+ * primary's epoch. Everything that clients can read there then came from the last primary, and no further
+ * write is acknowledged while it is detached. Any other absent node may lack writes that were in flight,
+ * which the promotion makes readable (SPEC RS40.2, RS40.3).
  */
 function detachedPredecessor(
   node: ServiceState,

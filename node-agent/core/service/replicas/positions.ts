@@ -2,32 +2,31 @@
  * Decides when the local replica is asked for its position, and whether the answer still counts (SPEC RS7,
  * RS37). A *position* is the epoch of the last primary that wrote to the data, and an offset such as an LSN.
  *
- * Before a failover, the coordinator needs the positions of the in-sync nodes: to see that they still have
- * their data, and to choose the furthest. A node without an answer is not chosen.
+ * The *in-sync set* lists the nodes that have every acknowledged write, and only they are promoted. So safety
+ * rests on the set, and positions serve two further purposes in a failover. The coordinator chooses the
+ * furthest node, so that the others can follow it. And it refuses a node whose disk has lost data, which
+ * shows as a position below the set's *floor* or the highest *high-water mark*. All in-sync nodes are known
+ * to have reached both (`data-checks.ts`). A node without an answer is not chosen. Asking changes no data, so
+ * an unnecessary question is harmless, and a missing one only delays a promotion.
  *
- * An old answer could mislead the coordinator, because the disk may have been exchanged since. So while
- * positions are needed, an answer is discarded, and the instance is asked again, whenever the membership, the
- * in-sync set or the highest *high-water mark* changes. That mark is a position that all in-sync nodes are
- * known to have had.
+ * While positions are needed, an answer is discarded, and the instance is asked again, whenever the
+ * membership, the set or the mark changes. An answer can still be outdated, in either direction:
  *
- * An answer can still be wrong, in either direction:
+ * - It is too low if a primary has sent more since it was measured. The node is then ranked lower, or refused
+ *   until its next answer. That loses no write, because any node of the set that is chosen instead has every
+ *   acknowledged write too.
+ * - It is too high if the disk was exchanged or restored since. So the chosen instance is measured again just
+ *   before its promotion, and must reach the mark and the floor then.
  *
- * - It is too low if it was under way during such a change, or a primary at another site is still sending.
- *   The node is then ranked lower, or refused until the next answer. That loses no write, because any node of
- *   the set that is chosen instead has every acknowledged write too. Without a usable set, all nodes are
- *   compared, including the last primary. It is asked only after it has ended, so its answer does not lag.
- * - It is too high if the disk was exchanged after the answer. So the chosen instance is measured again just
- *   before its promotion, and must reach the mark and the set's own lower bound, the *floor*
- *   (`data-checks.ts`). Without a usable set there is neither, and that check notices only a data directory
- *   that has become empty. A driver that makes no marks and declares no directory is not measured again.
+ * The guarantee is weaker without a *usable* set: if none is known, or the service was removed or got another
+ * data directory since. The positions of all nodes are then compared (`candidates.ts`). The last primary is
+ * among them, and answers only after it has ended, so its answer is never too low. But there is no floor or
+ * mark, and the second measurement notices only a data directory that has become empty. A driver that makes
+ * no marks and declares no directory is never measured again. In both cases the cluster has to trust that
+ * nobody exchanges the data between the answer and the promotion.
  *
  * While another node is the primary, `inspection.ts` asks instead, to find out whether the data may be
- * replaced.
- *
- * The *in-sync set* lists the nodes that have every acknowledged write. It is not *usable* if none is known,
- * or if the service was removed or got another data directory since. The *ticket* is the right of one site to
- * run the service. Asking changes no data, so an unnecessary question is harmless, and a missing one only
- * delays a promotion.
+ * replaced. The *ticket* is the right of one site to run the service, and a *view* is the current membership.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -91,8 +90,8 @@ function isPositionSought(
   const set = setOf(node, service)
   // This site has to choose a primary, or the service has never had one.
   if (!isWithoutTicket(node, service) || set === undefined) return true
-  // The site with the ticket has no primary, and must compare the nodes of all sites: it has no usable set,
-  // or might create an empty database.
+  // The site with the ticket has no primary, and must compare the nodes of all sites. Either it has no usable
+  // set, or the floor is still empty, so that a node without data could pass and create a new database.
   if (needsAllPositions(node, service, set) && !isServedElsewhere(node, service)) return true
   // The site with the ticket reports that none of its in-sync nodes can show its data, so an operator may
   // accept the loss here.
@@ -138,13 +137,14 @@ export function onPosition(
   // The answer to a request of `inspection.ts`.
   if (inspection !== undefined && set === questionFor(inspection.epoch))
     return update(node, name, { inspection: withPosition(node, service, inspection, position, now) })
-  // A late answer about an earlier set. An answer names only the set, whose number is the last part of
-  // `asked`. So one that was requested for an earlier membership or mark passes. The header says why that is
-  // safe.
+  // The answer is ignored unless it is about the current set, whose number is the last part of `asked`. An
+  // answer names nothing else, so one that was requested for an earlier membership or mark passes. It may be
+  // too low or too high, which the header covers.
   if (asked?.endsWith(` ${set}`) !== true) return
-  // `seenEpoch` is the last primary that this agent has seen take writes. If that is older than the primary
-  // of the floor, the agent may have missed the last marks, and the answer is *cold*. If all answers are
-  // cold, the coordinator waits longer for other nodes (SPEC RS37.2).
+  // `seenEpoch` is the last primary that this agent has seen take writes since it started. If that is older
+  // than the primary of the floor, the agent may have missed the last marks, and the answer is *cold*. If all
+  // answers are cold, a restored disk could pass unnoticed, so the coordinator waits longer for other nodes,
+  // which may have more (SPEC RS37.2).
   const isCold = compareActivations(seenEpoch, setOf(node, service)?.floor.epoch ?? "0") < 0
   // A coordinator of an older release knows no marks, and would accept data that is behind one. Such data
   // (`flawOf`) is therefore reported with epoch 0, which that coordinator refuses as empty.
