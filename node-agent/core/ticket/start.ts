@@ -11,8 +11,8 @@
  * - If the record is lost, the site may have voted for anyone. The node has "amnesia" for a whole TTL, and
  *   the site can vote only if it has quorum without this node, or an operator forces quorum.
  *
- * If these assumptions are too cautious, they only delay a takeover. They fall short in one case: a node
- * loses its record soon after the TTL was shortened, and no member knows the longer one (SPEC M9.3).
+ * If these assumptions are too cautious, they only delay a takeover. The wait is too short in one case: a
+ * node loses its record soon after the TTL was shortened, and no member knows the longer one (SPEC M9.3).
  *
  * Epochs number a ticket's claims like Raft's terms, and must keep rising. They are read from the record, so
  * a node that has lost it begins at 0. Such a node does not count towards quorum, unless its whole site is
@@ -142,9 +142,10 @@ function initialTickets(
                   ...orderOf(pledge),
                   epoch: pledge.epoch,
                   until,
-                  // This field would say until when the site can have given no later vote. After a start that
-                  // is unknown: an absent node may have stored one that was never announced. Unless a member
-                  // can rule that out, a renewal takes a new number, which outranks that vote (SPEC M5.5).
+                  // A renewal may keep the vote's number only while the site can have given no later vote.
+                  // After a start that is unknown, because an absent node may have stored one that was never
+                  // announced. So unless a member can rule that out, a renewal takes a new number, which
+                  // outranks such a vote (SPEC M5.5).
                   uncontestedUntil: undefined,
                 },
           // No vote is on its way round the ring, and none has been received.

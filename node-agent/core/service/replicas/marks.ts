@@ -7,8 +7,10 @@
  * have on disk. Members, other sites and the witness remember the highest one, and `data-checks.ts` refuses
  * to promote data that ends before it.
  *
- * No commit waits for a mark. One that is late or lost only leaves the bound lower, so it refuses no good
- * data. A mark that is too high would, so it never exceeds what the slowest of those nodes has confirmed.
+ * A mark must never be too high, or good data would be refused. So it never exceeds what the slowest of those
+ * nodes has confirmed. A mark may be too low, because no commit waits for it and it can be late or lost. That
+ * refuses no good data, but a restore that loses only writes after the last known mark goes unnoticed. Marks
+ * thus only add a check to the in-sync set, and never make a node eligible.
  *
  * Sometimes the data goes back on purpose: an operator accepts a loss, or the service starts without a usable
  * set. The set then gets a higher `history`. Each mark carries that number, and marks of earlier histories no
@@ -29,8 +31,9 @@ import { hasLapsed, isEmpty } from "./set-scope.ts"
 import type { Instance } from "./state.ts"
 
 /**
- * The highest mark that the data of every in-sync node must have reached. Marks of earlier histories are
- * left out. If its `history` is above the set's, the set was rolled back too, and no position satisfies it.
+ * The highest mark that the data of every in-sync node must have reached. Marks of earlier histories are left
+ * out. A mark whose `history` is above the set's is returned: it shows that the set itself is outdated, for
+ * example restored with the data, and the caller then accepts no position.
  */
 export function highestMark(node: ServiceState, service: ServiceConfig): KnownMark | undefined {
   const mark = node.highWater.get(service.name)?.highest
@@ -39,21 +42,25 @@ export function highestMark(node: ServiceState, service: ServiceConfig): KnownMa
   // service was removed or given other data directories. All nodes are then compared before one is promoted.
   if (mark === undefined || set === undefined || hasLapsed(node, service, set)) return undefined
   if (set.history !== undefined) return mark.history >= set.history ? mark : undefined
-  // An older agent ordered the set, so it has no history and the epochs decide. The set's `floor` has the
-  // epoch of its primary, and is empty before the first write and after an accepted loss, when no mark
-  // applies. A mark of that epoch applies, and an earlier one does not. A node with a valid later mark would
-  // have brought a later set as well, so of the later marks only the witness's count (SPEC RS36.5).
+  // An older agent ordered the set, so it has no history, and the mark's epoch is compared with that of the
+  // set's `floor`, a position that all its nodes have reached (SPEC RS36.5):
+  // - The floor is empty before the first write and after an accepted loss. No mark applies then.
+  // - A mark with the floor's epoch applies. An earlier one may be from before an accepted loss, and does
+  //   not.
+  // - A later mark applies only if it came from the witness. A node that had a valid later mark would have
+  //   brought the later set as well.
   const order = compareActivations(mark.epoch, set.floor.epoch)
   return !isEmpty(set.floor) && (order === 0 || (order > 0 && mark.source === "witness")) ? mark : undefined
 }
 
 /**
- * The last mark that this node's own replica had reached. It survives restarts, and the marks of a primary
- * that does not wait for this node. It is returned whatever its `history`, because it never bars a promotion:
- * `inspection.ts` uses it to decide what to keep of this replica's data.
+ * The highest mark that names this node among those that had the data. It is stored on disk, and later marks
+ * that do not name this node leave it unchanged. It is returned whatever its `history`, because it never bars
+ * a promotion: `inspection.ts` uses it to decide what to keep of this replica's data.
  *
- * A mark made under a forced quorum that was later undone (`undoneHistories`) is left out, because no primary
- * of the other side can have it (SPEC FQ8.3). It counts again if the newest set continues that history.
+ * An operator may force quorum on one part of a site, and the force may later be undone in favour of the
+ * other part. A mark from that time (`undoneHistories`) is left out, because no primary of the other part can
+ * have it (SPEC FQ8.3). It counts again if the newest set continues that history.
  */
 export function ownMark(node: ServiceState, service: ServiceConfig): HighWaterMark | undefined {
   const own = node.highWater.get(service.name)?.own
@@ -64,7 +71,10 @@ export function ownMark(node: ServiceState, service: ServiceConfig): HighWaterMa
   return isUndone ? undefined : own
 }
 
-/** The voters whose marks this node has not heard since it started. Only the coordinator asks the witness. */
+/**
+ * The other sites, and the witness, whose marks this node has not heard since it started. A coordinator that
+ * starts the service cold waits a few seconds for them (SPEC RS37.2). Only it asks the witness.
+ */
 export function unheardMarks(node: ServiceState, service: ServiceConfig): readonly (SiteId | "witness")[] {
   const sites = otherSitesOf(node, service.ticket).filter(
     (site) => node.sites.get(site)?.replicas.has(service.name) !== true,
@@ -104,12 +114,13 @@ export function makeMark(
       id === node.self.id ? offset : (replicas.find((each) => each.node === id)?.offset ?? 0),
     ),
   )
-  // Under load the replicas never have the newest offset, so an earlier one is kept until they have it.
+  // Under load the replicas never have the newest `markable` offset, so an earlier one is kept as `pending`
+  // until they have it. The higher of the two that all awaited nodes have reached can become the mark.
   const { pending = 0, madeAt } = marking ?? {}
   const stored = Math.max(0, ...[pending, markable].filter((each) => each <= reached))
   const mark = { service, history, epoch: waits.epoch, offset: stored, identity, nodes, time: node.wall }
   const isNew = stored > 0 && isHigher(mark, node.highWater.get(service)?.highest)
-  // The replicas have confirmed nothing above the last mark.
+  // The replicas have confirmed nothing above the last mark. `pending` stays until they reach it.
   if (!isNew) return { pending: pending > reached ? pending : markable, madeAt }
   // The last mark is too recent.
   if (madeAt !== undefined && elapsed(madeAt, now) < markInterval) return { pending: stored, madeAt }
@@ -128,7 +139,10 @@ export function newHistory(node: ServiceState, service: ServiceConfig): InSyncSe
   return Math.max(historyByClock(node), ...known.map((history = 0) => history + 1))
 }
 
-/** Unix time, rounded down to 10 s, because a planned set must not change while the witness stores it. */
+/**
+ * Unix time in seconds, rounded down to 10 s. The coordinator may have to store a new set at the witness
+ * before it orders it, and must compute the same set again when the witness has answered.
+ */
 export function historyByClock({ wall }: ServiceState): number {
   return Math.floor(wall / 10_000) * 10
 }

@@ -4,11 +4,13 @@
  *
  * The promise that a failover loses no acknowledged write depends on them. The agent's command line fixes
  * them only for a server that the agent has started, and defaults of a database or a role override even the
- * command line. They are the operator's decision, so they are reported, not changed: the status and the
- * forecast of the next failure call such a primary unsafe, and a replica faulty.
+ * command line. They are the operator's decision, so they are reported, not changed. The status and the
+ * forecast of the next failure call such a primary unsafe. A replica takes no commits, so only `fsync` and
+ * `full_page_writes` are checked there, and are reported as a fault.
  *
  * A session keeps the default that it started with. So the warning stays after a weak default is removed,
- * until the sessions of that time have ended. A session's own `SET` cannot be seen.
+ * until the sessions of that time have ended. Two things cannot be seen: a session's own `SET`, and a default
+ * that was removed before a check of this process found it.
  */
 import type { Instance } from "../instance.ts"
 import { literal } from "../session.ts"
@@ -26,7 +28,11 @@ const query = `SELECT current_setting('synchronous_standby_names'), now()::text,
     CASE current_setting('full_page_writes') WHEN 'off' THEN 'full_page_writes' END)
   UNION ALL ${weakDefaultsQuery}`
 
-/** A default that was in force between two times of the server. Sessions that began then still have it. */
+/**
+ * A weak default that may have been in force between two times on the server's clock: the last check before
+ * it appeared (minus infinity if there was none), and the first check after its removal. Sessions that began
+ * in between may still have it.
+ */
 interface WeakDefault {
   readonly database: string
   readonly role: string
@@ -49,7 +55,11 @@ export class Durability {
     this.#instance = instance
   }
 
-  /** Takes one query while all is well. Returns the server's `synchronous_standby_names`. */
+  /**
+   * Sets or clears the warning, with one query while all is well. That query also reads
+   * `synchronous_standby_names`, which is returned so that the caller can detect a change by hand (SPEC
+   * PG12.1).
+   */
   async check(role: "primary" | "replica"): Promise<string> {
     const [[awaited = "", now = "", commit = "", unsynced = ""] = [], ...defaults] =
       await this.#instance.query(query)
@@ -76,7 +86,8 @@ export class Durability {
       }
     }
     if (!["on", "remote_apply"].includes(commit)) {
-      // The agent's own session may have a default that is gone.
+      // The value was read in the agent's own session, which may still have a default that was removed since.
+      // Its source tells that case from a weak setting of the whole server.
       const [[source = ""] = []] = await this.#instance.query(
         "SELECT source FROM pg_settings WHERE name = 'synchronous_commit'",
       )
