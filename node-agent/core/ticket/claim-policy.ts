@@ -7,10 +7,16 @@
  * Sites therefore claim one after another in the ticket's order of preference, and only if the holder seems
  * gone, a majority seems reachable, and they could run the services.
  *
- * This is policy. The voters bind themselves to one site at a time whoever asks (`vote-requests.ts`), so a
- * claim at the wrong moment can delay a takeover or cost the holder a vote, but makes no second holder. A few
- * checks do more, and say so: they cover a site that has lost its stored votes, an operator's orders that it
- * cannot read, and a quorum that an operator has forced, which needs no majority.
+ * This is policy. Each voter binds itself to one site at a time, whoever asks (`vote-requests.ts`), and any
+ * two majorities share a voter. So a claim at the wrong moment can delay a takeover or cost the holder a
+ * vote, but makes no second holder. Only three kinds of check here matter for safety, because that argument
+ * does not cover them:
+ *
+ * - A site that has lost its stored votes does not claim for a while (`mayVote`).
+ * - A site stands back if an operator has forced quorum elsewhere, or may have, because a forced quorum needs
+ *   no majority (the checks that cite SPEC FQ).
+ * - A site does not ask for the witness's vote while it cannot read the operator's orders that are stored
+ *   there (`hasUnreadOrders`).
  *
  * `pledge` is the stored name of this site's own vote, and a `view` is a membership. A site is "silent" when
  * nothing has arrived from it for `wan_silent_ms`. `otherSeen` is when another holder was last seen, and
@@ -76,8 +82,8 @@ export function wantsToClaim(step: TicketsStep, state: TicketState): boolean {
   if (holdsTicket(node, state, now)) return true
   // The site has voted for another one. This is the usual case, so it precedes the more expensive checks.
   if (isBoundToOther(node, state, now)) return false
-  // The site's own vote is still on its way round the ring (`ordering`) although the next requests are due. A
-  // member's disk may be full or hung, so the claim ends and stops binding the other voters.
+  // The site's members have not all stored its own vote (`ordering`), although the next requests are due. A
+  // member's disk may be full or hung. The site stops asking, so that the other voters become free again.
   if (state.ordering !== undefined && state.nextClaim <= now) return false
   // A site in maintenance starts nothing, so it leaves the ticket to others (SPEC S17).
   if (node.ordered.maintenance === true) return false
@@ -172,8 +178,9 @@ function unseenFrom(node: TicketsState, state: TicketState, wait: Millis): Insta
   const { wanHeartbeat } = node.config.timings
   const bound =
     state.pledge !== undefined && state.pledge.site !== node.self.site ? state.pledge.until : undefined
-  // With three or more sites, the votes for the old holder expire at about the same time. The wait counts
-  // from that expiry, so that the preferred site still claims first.
+  // This site has voted for the old holder, and cannot claim before that vote expires. With three or more
+  // sites, other contenders become free at about the same time. So the wait counts from that expiry, and the
+  // preferred site still claims first.
   if (sitesOf(node, state).length > 2 && bound !== undefined) return after(bound, wait)
   // Another holder was seen, and counts as gone when its heartbeats stay away.
   if (state.otherSeen !== undefined)
@@ -188,8 +195,7 @@ function sitesInReach({ node, now }: TicketsStep, state: TicketState): readonly 
   return sitesOf(node, state).filter((site) => {
     if (site === node.self.site) return true
     const { heard, reported, bound } = node.sites.get(site) ?? {}
-    // No heartbeat has said yet whom that site has voted for. It may hold the ticket, and a claim above its
-    // epoch would then fail.
+    // No heartbeat has said yet whom that site has voted for. It may be the holder, and would then refuse.
     if (reported !== true) return false
     const to = bound?.get(state.ticket)
     // A site that has voted for itself but does not hold the ticket may give up, so it still counts.

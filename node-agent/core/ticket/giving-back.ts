@@ -10,10 +10,12 @@
  * - At receipt, each member cuts the vote down to one ring lease (`timings.lease`, the time for which a node
  *   may act after a rotation of the token), and ignores older votes that arrive late.
  * - At delivery, all members have received the message. The coordinator waits for one more ring lease, plus a
- *   margin for clock drift. Then `claims.ts` may make the lease idle, provided that the tag is unchanged. A
- *   new tag would mean a new vote, on which a member may rely.
+ *   margin for clock drift. Every vote up to that tag was requested before the message, so no node counts one
+ *   any more. Then `claims.ts` may make the lease idle, provided that the tag is unchanged. A new tag would
+ *   mean a new vote, on which a member may rely. The claim names the tag, so the witness ignores it too if a
+ *   renewal has overtaken it (SPEC W4).
  *
- * If any step fails, the vote simply expires.
+ * If any step fails, the lease is not made idle early, and the vote simply expires.
  *
  * `words` is the stored name of set reports: what a voter said with its vote about the replicas that are in
  * sync. A `view` is a membership, and a "post" is a request to the witness. A lease is "awake" if its TTL is
@@ -57,9 +59,9 @@ export function giveBackIfUnneeded(step: TicketsStep, state: TicketState): void 
   // There is nothing to give back unless the lease is awake, at this epoch, and this site's.
   if (lease === undefined || lease.ttl <= restTtl || lease.epoch !== state.epoch) return
   if (lease.holder?.kind !== "site" || lease.holder.site !== node.self.site) return
-  // Members learn of the sites' votes from the token, up to `votesDelay` late. One that still lacks them
-  // would lose the ticket, or wake the vote again. So while the sites' votes are too few or about to expire,
-  // the earliest time for `rest` (`nextRest`) is kept beyond that delay.
+  // Members learn of the sites' votes from the token, up to `votesDelay` after the coordinator. A member that
+  // dropped the witness's vote before then would lose the ticket, or ask for that vote again. So as long as
+  // the witness is needed, the earliest time for `rest` (`nextRest`) is pushed to beyond that delay.
   const settled = after(now, millis(votesDelay(node) + node.config.timings.heartbeat))
   const isNeeded = needsWitness(node, state, now)
   if (isNeeded && state.nextRest < settled)
@@ -85,8 +87,8 @@ function reachesAllNodes(node: TicketsState): boolean {
   const { config, self, view } = node
   // A change of the configuration is under way (`proposed`, `joint`), so it is open which nodes the site has.
   if (view === undefined || view.proposed !== undefined || view.joint !== undefined) return false
-  // The site's nodes have changed, or may have, and this node's state file is still marked so. A removed one
-  // may still run with the vote.
+  // A node may have been removed from the site, and may still run with the vote. The state file records that
+  // until any such vote has expired (SPEC M14.6, M14.7).
   if (node.durable.state.votesChanged === true) return false
   // A member may know of further nodes, or runs an agent that does not know `rest`.
   if (!haveSameConfiguration(node) || ringVersion(node) < givesVotesBack) return false

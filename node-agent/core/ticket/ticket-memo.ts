@@ -1,21 +1,26 @@
 /**
  * The witness's part in remembering which replicas are in sync (SPEC RS25, RS26).
  *
- * An "in-sync set" lists the nodes that have every acknowledged write of a service. A node of another site
- * leaves it only when a majority of the ticket's voters has stored the change, and a new holder of the ticket
- * asks enough voters to learn of it (`set-reports.ts`). When two sites lose contact, that majority is the
- * holder and the witness. The witness knows nothing of replicas, so the holder stores the sets in the "memo",
- * a text that the witness keeps with the ticket's lease. It is written with a claim for the witness's vote,
- * by compare-and-set on its version, and each reply shows it.
+ * An "in-sync set" lists the nodes that have every acknowledged write of a service, and only they are
+ * promoted. The danger is that the ticket's holder drops a node of another site from the set, and that site
+ * later promotes the node. So such a node is first listed as `leaving`, and the primary waits for it until a
+ * majority of the ticket's voters (its sites and the witness) has stored that set. A new holder asks enough
+ * voters to overlap that majority. Each answers with its newest set, its "set report" (`set-reports.ts`).
  *
- * This file decides what the holder writes, and reads the memo as the witness's set report. Two rules keep
- * that report true. The memo counts as a report only in the reply that brings the witness's vote, and expires
- * with that vote. And a service's first set is written only by a holder that is "certain", having learnt that
- * no newer set exists, so that an empty memo is not filled with a stale set. A write that is missing only
- * keeps a primary or a promotion waiting.
+ * The witness knows nothing of replicas, so the holder stores the sets in the "memo", a text that the witness
+ * keeps with the ticket's lease. This file decides what the holder writes, and reads the memo as the
+ * witness's set report. Three rules make that report trustworthy:
  *
- * A set is valid only if it names the ticket's current voters and descends from the sets that the sites have,
- * which is its "lineage" (`set-voters.ts`).
+ * - The memo counts as a report only in a reply that brings the witness's vote, and expires with that vote.
+ *   The witness writes the memo only when it grants or renews its vote, by compare-and-set on the memo's
+ *   version. So once it has voted for the new holder, the old one can add nothing.
+ * - A memo without the service gives no report, so a witness that has lost its state counts as missing. The
+ *   first set is written only by a holder that is "certain": it has learnt that no newer set exists.
+ * - A set is a valid report only if it was made under the ticket's current voters, which it names, and has
+ *   the same "lineage" as the sets that the sites have. That id tells them from the sets of an earlier
+ *   cluster (`set-voters.ts`).
+ *
+ * A write that does not arrive only keeps a primary or a promotion waiting.
  */
 
 import { parseJson } from "../../../protocol/json.ts"
@@ -47,7 +52,7 @@ function setsIn({ memo }: LeaseSummary): readonly InSyncSet[] {
   return Array.isArray(value) ? value : []
 }
 
-/** `lease` is from the reply that brought the vote. A memo without the service reports no set. */
+/** Notes the witness's set reports. `lease` is from the reply that brought a vote that ends at `until`. */
 export function noteWitnessReports(node: TicketsState, lease: LeaseSummary, until: Instant): void {
   const ticket = ticketOf(node, lease)
   if (ticket === undefined) return
@@ -58,7 +63,10 @@ export function noteWitnessReports(node: TicketsState, lease: LeaseSummary, unti
   }
 }
 
-/** Each reply shows the memo, so a site that lacks the data knows that before it claims. */
+/**
+ * Keeps the memo of any reply. That is no set report, but it lets a site see before it claims that it lacks
+ * the data, and gives the holder the version for its next write.
+ */
 export function noteTicketMemo(node: TicketsState, lease: LeaseSummary): void {
   const ticket = ticketOf(node, lease)
   if (ticket === undefined || replicatedOn(node, ticket).length === 0) return
@@ -86,18 +94,21 @@ export function memoDue(
   const due = replicatedOn(node, state.ticket).flatMap((service) => {
     const { name } = service
     const set = storedSet(node, name)
-    // Only sets that name the voters are stored at the voters.
+    // A set that does not name the current voters would be no valid report.
     if (set === undefined || !isAtVoters(node, set)) return []
-    // The first set of this service.
+    // The memo has no valid set of this service, and a stale one must not become the first.
     if (!memoHasSet(node, state, name)) return isCertain(node, service) ? [set] : []
-    // This node would seal the memo with another key or in another form, so it is written afresh.
+    // The memo is not encrypted as this node would do it, for example after a key change, so it is rewritten.
     if (memo.isStale && isCertain(node, service)) return [set]
-    // Otherwise only this holder's own sets are written, if a node is leaving or quorum is forced. The claim
-    // is repeated while the primary waits, because the vote that brought the report may have expired.
+    // Later sets are written only by the holder that made them, at its current epoch, and in two cases. A
+    // node is leaving: the write is then repeated while the primary waits, because the report expires with
+    // its vote. Or quorum is forced: the force ends only once a majority has its sets (SPEC FQ9).
+    // Other changes need no write. Missing a node that has joined only narrows the choice, and a dropped node
+    // of the holder's own site could be promoted only by that site, which knows better.
     return (set.leaving !== undefined || isForced(node)) && isOfThisGrant(node, state, set) ? [set] : []
   })
   if (due.length === 0) return undefined
-  // A set of another lineage is dropped, or its number could outrank the one that replaces it.
+  // The higher set number wins, so a leftover set of another lineage is dropped, or it could block the write.
   const kept = memo.sets.filter(
     (set) => isOfLineage(node, set) || !due.some(({ service }) => service === set.service),
   )

@@ -2,26 +2,33 @@
  * Decides whether the local replica's data may be overwritten while another node is the primary, and whether
  * it has lost writes (SPEC RS37.4, RS38).
  *
- * A replica that cannot follow the primary is rewound or copied anew. Normally that discards only writes that
- * were never acknowledged. But if the primary was promoted from rolled-back data, or after an accepted loss,
- * this replica may have the last copy of acknowledged ones. So its *position* (the epoch of the primary that
- * wrote last, then an offset) is compared with two things:
+ * A replica that cannot follow the primary is rewound or copied anew. `instance.ts` permits that only outside
+ * the *in-sync set*, the nodes that have every acknowledged write, and only on the verdict `replaceable`.
+ * Normally it discards only writes that were never acknowledged. But if the primary was promoted from
+ * rolled-back data, or after an accepted loss, this replica may have the last copy of acknowledged ones. So
+ * its *position* (the epoch of the primary that wrote last, then an offset) is compared with two things:
  *
  * - The *high-water marks*: positions that a primary and its in-sync nodes are known to have had on disk.
  * - The *fork* of its epoch: the position at which the next primary was promoted. The current primary has
- *   nothing of that epoch beyond it.
+ *   nothing of that epoch beyond it. The set lists the last three forks, and an accepted loss empties the
+ *   list.
  *
- * If both the data and a mark lie beyond the fork, the primary lacks acknowledged writes. The data is then
- * *held*: it is left untouched until an operator decides, and an alert is raised. Otherwise it may be
- * replaced, but the whole old copy is kept unless the primary is known to have all that the marks prove of
- * this data. Marks trail the writes by about a second, so even then the driver first saves the writes that
- * only this replica has. Doubt therefore costs disk space, not data.
+ * Once the position is known, there are three outcomes:
  *
- * The verdict is used only for a replica outside the *in-sync set*, the nodes that have every acknowledged
- * write. `instance.ts` permits no replacement on the others.
+ * 1. Both the data and a mark lie beyond the fork, so the primary lacks acknowledged writes. The data is
+ *    *held*: it is left untouched, and an alert is raised. The hold lasts until an operator decides, or until
+ *    later promotions have pushed the fork off the list. The third outcome then applies.
+ * 2. The data came from the current primary, or a fork and a mark of its epoch are known and show no such
+ *    loss. It may be replaced. Marks trail the writes by about a second, so the driver first saves the writes
+ *    that only this replica has.
+ * 3. Anything else proves nothing. The data may be replaced, but the whole old copy is kept.
  *
- * A replica that is below the mark of the moment when it started reports that, and is kept out of the in-sync
- * set until it has caught up.
+ * So every replacement saves what the primary lacks, and doubt costs disk space, not data. A hold is kept in
+ * memory only. After a restart of the agent, the same comparison is made again with the stored marks, and
+ * nothing is replaced while it is `pending`.
+ *
+ * Separately, each replica must reach the mark of the moment when it started or got a new primary. Until it
+ * has, it reports that it is behind, and is kept out of the in-sync set.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { elapsed, type Instant, millis } from "../../../../protocol/units.ts"
@@ -91,8 +98,8 @@ export function withPosition(
   const mark = isAsked ? before.mark : markUpTo(node, service, before.epoch)
   // `reaches` is also false for data that is known to be another database.
   const isBehind = mark !== undefined && !reaches(position, mark)
-  // While a replaceable replica catches up, the verdict keeps resting on its earlier position. Otherwise a
-  // rewind in progress would change the order that it is carrying out.
+  // A replica that was found replaceable is being rewound or is catching up, so its position moves. The
+  // verdict keeps the earlier position, or it could change the order that the driver is carrying out.
   const isSettled = isAsked && isBehind && inspectionResult(node, service, before).kind === "replaceable"
   return { ...before, mark, position: isSettled ? before.position : position, isBehind, answeredAt: now }
 }
@@ -124,22 +131,24 @@ export function inspectionResult(
   const known = [ownMark(node, service), inspection.mark].filter((bound) => bound !== undefined)
   // No mark is known, so nothing can be proved either way. Keeping the whole copy loses nothing.
   if (known.length === 0) return { kind: "replaceable", keep: "all" }
-  // The position or the primary's fork is still unknown. The set lists that fork from the moment when its
-  // `floor`, a position that all its nodes have reached, has the primary's epoch.
+  // The position is still unknown, or the set does not say yet where this primary was promoted. It records
+  // that together with the primary's first `floor`, a position that all nodes of the set have reached.
   if (position === undefined || set?.floor.epoch !== epoch) return { kind: "pending" }
   // The data came from this very primary, so no promotion since can have cut off any of it.
   if (position.epoch === epoch) return { kind: "replaceable", keep: "diverged-writes" }
   // A mark of a later epoch than the data's is about writes that this replica never received.
   const marks = known.filter((bound) => compareActivations(bound.epoch, position.epoch) <= 0)
-  // Undefined if the set no longer lists it: only the last three are kept, and an accepted loss empties the
-  // list. That ends a hold, but the whole copy is then kept.
+  // The fork is undefined if the set no longer lists it. Nothing is held then, but the whole copy is kept.
+  // For an epoch without a fork of its own, this is the last fork before it. That includes data of a higher
+  // epoch than the primary's: all of it is beyond the fork, so it is held or kept whole.
   const fork = forkOf(set, position.epoch)
   const isCutOff = (bound: Position) => fork !== undefined && comparePositions(bound, fork) > 0
-  // A mark that the current primary made is never missing there, even if this data is of a higher epoch.
+  // The current primary's own marks lie beyond every fork, but it does not lack them. They are among `marks`
+  // only if this data is of a higher epoch, and are skipped.
   const mark = marks.find((bound) => bound.epoch !== epoch && isCutOff(bound) && isCutOff(position))
   if (mark !== undefined) return { kind: "held", mark }
-  // The primary lacks nothing of this data that a mark covers. That proves something only if both a fork and
-  // a mark of the data's own epoch are known.
+  // No mark shows a missing write. That is evidence only if both a fork and a mark of the data's own epoch
+  // are known.
   const isComplete = fork?.epoch === position.epoch && marks.some((bound) => bound.epoch === fork.epoch)
   return { kind: "replaceable", keep: isComplete ? "diverged-writes" : "all" }
 }
@@ -158,9 +167,10 @@ export function noteAfter(
   const wasHeld = before?.topic === writesMissing
   // A hold lasts until the data is found replaceable, or the node is in sync and no longer inspected.
   if (wasHeld && verdict?.kind !== "replaceable" && (verdict !== undefined || !isInSync)) return before
-  // The alert ends with the hold. A restart of the agent forgets a hold but not its alert, and an operator
-  // may have removed the data meanwhile. So it also ends when a replica whose own mark was cut off has caught
-  // up.
+  // The alert ends with the hold. There is a second case, because the alert outlives a restart of the agent
+  // and the hold does not. If an operator has removed the data meanwhile, no hold is found again. The alert
+  // then ends when the replica has caught up, and its own last mark shows that it once had writes that the
+  // primary lacks.
   const hasCaughtUp = before !== undefined && inspection?.isBehind === false
   if (wasHeld || (hasCaughtUp && isOwnMarkLost(node, service)))
     report(step, "writes-settled", name, service.name)

@@ -7,9 +7,10 @@
  * the server's running value with what the agent has ordered.
  *
  * Restoring the setting is not enough, because the standbys may still lack the commits of the gap. The repair
- * therefore blocks commits (the phase `held`), names the standbys again, and waits until they confirm a new
- * write (`waiting.ts`). Until then the status calls the primary unsafe, and `complete`, the list of standbys
- * known to have every acknowledged write, is empty. That makes a later rewind save all of this node's data.
+ * therefore blocks commits by naming a standby that cannot exist, names the real ones again, and waits until
+ * they confirm a new write (`waiting.ts`). WAL is sequential, so they then have the commits of the gap too.
+ * Until then the status calls the primary unsafe, and `complete`, the list of standbys known to have every
+ * acknowledged write, is empty. That makes a later rewind save all of this node's data.
  *
  * This shortens a gap but cannot prevent it: a failover before the end of the repair can lose writes.
  *
@@ -73,8 +74,9 @@ export class CommitGuard {
     // A standby has acknowledged nothing, so there is no gap.
     if (last?.phase === "replica") return last
     this.#noteGap()
-    // Any other server may have acknowledged writes alone. It is reported as `held`, so the next write of the
-    // file blocks its commits. With an empty `complete`, all data is saved before a rewind (SPEC PG4).
+    // The server is a primary, or its role is unknown, so it may have acknowledged writes alone. It is
+    // reported as `held`, so the next write of the file blocks its commits. With an empty `complete`, all
+    // data is saved before a rewind (SPEC PG4).
     return { ...(last ?? found), phase: "held", complete: [] }
   }
 
@@ -111,7 +113,7 @@ export class CommitGuard {
     const differs = !this.isWaiting && running !== awaitedIn(text)
     if (differs && this.#differed) this.#noteGap()
     this.#differed = differs
-    // Writes back what `settingsIn` returns, which blocks commits if there is a gap.
+    // The empty change rewrites the file from the result of `settingsIn`, which blocks commits in a gap.
     if (!isIntact(text)) this.#instance.change({})
     // There is nothing to repair, or a change of standbys is under way. If that leaves a gap, a later check
     // acts.
