@@ -1,13 +1,15 @@
 /**
  * Tells the operators on both sides that a forced quorum has overlapped with another quorum (SPEC FQ13).
  *
- * A quorum is forced on an operator's word that the absent nodes are off. If they acted all the same, a
- * service may have been active twice, and its data may have diverged. That is an *overlap*. Often only one
- * side can see it, so that side stores the *news* and repeats it until each peer confirms it, also across
- * restarts.
+ * An operator forces a quorum by naming absent nodes and asserting that they are off. A named node has
+ * *acted* if its site could run services, or voted for one that could, without the force. If it acted during
+ * the force, a service may have been active twice, and its data may have diverged. That is an *overlap*.
+ * Often only one side can see it, so that side stores the *news* and repeats it until each peer confirms it,
+ * also across restarts.
  *
- * If the force ended because its *anchor* (the node that took the command) restarted, the anchor cannot know
- * whether there was an overlap. Its news then gives the period of the force, and each named node compares
+ * There are two kinds of news. News with a `detail` describes an overlap that the sender has found. The other
+ * kind comes from an *anchor*, the node that took the command, whose restart has ended the force. It cannot
+ * know whether there was an overlap. So its news gives the period of the force, and each named node compares
  * that with its own history.
  *
  * This file only raises alerts. It changes no right, so a mistake costs a false or a missing alert, and wall
@@ -26,7 +28,7 @@ import { asciiJson } from "../step/json.ts"
 import { report } from "../step/notices.ts"
 import { nameOf, persist, type Step } from "../step/step.ts"
 
-/** Raises the alert once for each force. Returns whether it is new. */
+/** Raises the alert, unless this agent's recent events have one for that force. Returns whether it is new. */
 export function raiseOverlap(step: Step, { id, site, detail }: Overlap): boolean {
   // The witness accepts no dots in a cause.
   const cause = `force:${id.replaceAll(".", "-")}`
@@ -57,7 +59,7 @@ export function reportWritesSince(step: Step, { id, site }: Omit<Overlap, "detai
   }
 }
 
-/** In ms. It needs no wake-up, because heartbeats cause steps. */
+/** Time in ms between repetitions of the news. It needs no timer, because heartbeats cause steps. */
 const newsInterval = 1_000
 
 export function repeatForceNews(step: ServiceStep): void {
@@ -68,7 +70,7 @@ export function repeatForceNews(step: ServiceStep): void {
   for (const peer of forceNews.to) sendForceNews(step, peer)
 }
 
-/** Also called for each hello, so that a node which starts has the news before it acts. */
+/** Also called for each accepted handshake (hello), so that a node which starts gets the news at once. */
 export function sendForceNews(step: ServiceStep, peer: NodeId): void {
   const { durable, wall } = step.node
   const { forceNews } = durable.state
@@ -89,8 +91,11 @@ export function onForceNews(
     raiseOverlap(step, news)
     return
   }
-  // The sender is an anchor that has restarted. Its times are turned into ages by its own clock, `wall`.
+  // The sender is an anchor that has restarted. The force lasted from `news.from` to `news.until`. Both are
+  // turned into ages with the sender's own clock (`wall`), so the two nodes' clocks need not agree.
   const { pastForce } = node.durable.state
+  // A force is `refuted` if a named node turned out to be running. A record of that is no sign that this node
+  // obeyed the force.
   const hasYielded = node.forced?.force.id === id || (pastForce?.id === id && pastForce.outcome !== "refuted")
   // This node has obeyed the force, or has not acted since it began.
   if (hasYielded || node.actedAt === undefined || now - node.actedAt > wall - news.from) return

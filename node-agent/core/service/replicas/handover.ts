@@ -1,31 +1,35 @@
 /**
- * Decides when a site gives up a ticket because its services with replicas cannot run here, but can elsewhere
- * (SPEC RS21.3, RS21.4). As in Booth, a ticket is a site's right to run certain services.
+ * Decides when a site gives up a ticket because its services with replicas cannot run here, but may run
+ * elsewhere (SPEC RS21.3 to RS21.5). As in Booth, a ticket is a site's right to run certain services, and its
+ * voters are its sites and the witness.
  *
  * A ticket fails over by itself only when its site dies. A site that is alive with a full disk, or whose only
  * in-sync node is in standby, would keep it while the database is down. (The *in-sync set* lists the nodes
  * that have every acknowledged write. A site *has the data* if the newest set names one of its nodes.) So
- * each site's coordinator reports which of its nodes could be promoted (`abilityOf`), and the holder lets the
- * ticket go in four cases:
+ * each site's coordinator (Pacemaker: DC) reports which of its nodes could be promoted (`abilityOf`), and
+ * `driveHandover` lets the ticket go in three cases:
  *
- * - It is *unable*: no service of the ticket has a node here. It asks for a successor (`handover` is
- *   `sought`), and gives the ticket up (`left`) when a site with the data is ready, or is silent and may be.
- * - It has *stalled*: too few of the ticket's voters have told it their newest set, so it may not promote. It
- *   gives the ticket up and claims nothing for a while (`stoodBackAt`), so that a site with newer data can.
+ * - The holder is *unable*: it has no node that could run any service of the ticket. It first asks for a
+ *   successor (its `handover` is `sought`). It gives up when a site with the data is ready, or when such a
+ *   site is silent and may be ready.
+ * - The holder has *stalled*: too few voters have told it their newest set, so it may not promote. It gives
+ *   up and claims nothing for a while (`stoodBackAt`), so that a site with newer data can get the ticket.
  * - A failing state disk holds up an assignment, and another site could take over (`yieldsForDisk`).
- * - The data is elsewhere, on a first start or after an accepted loss. It moves the ticket there.
  *
- * `left` means that the site neither renews nor claims the ticket. A site that does not hold the ticket can
- * therefore be `left` too: it then keeps out of the way of a site that can use the ticket.
+ * A site that gives up sets `handover` to `left`, and then neither renews nor claims the ticket. A site that
+ * is not the holder does so too, to keep out of the way of one that can use the ticket. Separately,
+ * `moveToData` orders an ordinary move if the data to start from is at another site, on a first start or
+ * after an accepted loss.
  *
- * This is only policy. It grants no ticket and promotes no node. The next site still needs a majority of the
- * votes, must learn the newest set, and promotes only a node of that set (SPEC RS19). So a mistake here costs
- * availability, and by itself loses no write. Going on without an in-sync node takes an operator's `service
- * accept-loss`. This file only reports when that command may be given at another site (`reportsDataLost`).
+ * All this is only policy. It grants no ticket and promotes no node. The next site still needs a majority of
+ * the votes, must learn the newest set, and promotes only a node of that set (SPEC RS19). So a mistake here
+ * costs availability, and by itself loses no write. Going on without an in-sync node takes an operator's
+ * `service accept-loss`. This file only reports when that command may be given at another site
+ * (`reportsDataLost`).
  *
  * A `Candidacy`, or *situation*, is one service with its configuration, its replicated `record` and the
- * current membership (`view`). A *position* says where a replica's data ends. From it, `dataOn` judges an
- * in-sync node's data as `complete` or `lost` (it ends too early), and as `unknown` until the node has
+ * site's current membership (`view`). A *position* says where a replica's data ends. From it, `dataOn` judges
+ * an in-sync node's data as `complete` or `lost` (it ends too early), and as `unknown` until the node has
  * reported one.
  */
 
@@ -129,15 +133,16 @@ function cannotRun(node: ServiceState, state: TicketState, situation: Candidacy)
   const candidates = candidatesOf(node, situation)
   // Every node is excluded, or lacks acknowledged writes.
   if (candidates.length === 0) return true
-  // The replicas' positions decide only once the site knows the newest set: no site that may have a newer one
-  // is left to hear from (`unheardSites`). The wait for that is the subject of `hasStalled`.
+  // Positions are judged only once the site knows the newest set, because no node could be promoted before
+  // then, whatever its data. If that knowledge stays away (`unheardSites`), `hasStalled` applies instead.
   const isAsked = service.replicas === true && unheardSites(node, service).length === 0
   // A candidate is enough if the service has no replicas, if positions do not decide yet, or if its data is
   // complete.
   if (!isAsked || candidates.some((id) => dataOn(node, situation, id) === "complete")) return false
   const awaited = awaitedPositions(node, situation)
-  // No candidate has shown its data, and the coordinator still waits for positions (`awaited`). If that takes
-  // too long, the instances are taken to be unable to start.
+  // No candidate has shown complete data. If the coordinator has waited too long for positions, the instances
+  // are taken to be unable to start. If it waits for none, as on a first start when all nodes have answered,
+  // nothing shows that the site is unable.
   return awaited !== undefined && hasLasted(node, { ...awaited, wait: answeredWithin }, now)
 }
 
@@ -192,8 +197,8 @@ function successorOf(
   needed: Needed,
 ): SiteId | undefined {
   const services = situations.map(({ service }) => service).filter(({ replicas }) => replicas === true)
-  // No service keeps in-sync replicas at other sites (`otherSites`), and this site has the data or an
-  // operator's consent to go on without it. No other site could do better.
+  // A handover needs a service that keeps in-sync replicas at other sites (`otherSites`), or one for which
+  // this site has neither the data nor an accepted loss. Otherwise no other site could do better.
   if (!services.some((each) => each.otherSites !== undefined || lacksData(node, each))) return undefined
   const withData = otherSitesOf(node, state.ticket).filter((site) =>
     services.every((each) => newestSet(node, each) !== undefined && hasDataAt(node, each, site)),
@@ -205,7 +210,7 @@ function successorOf(
 /**
  * A site is `able` if it has an in-sync node that may run the service, and `ready` once such a node has also
  * shown that its data is complete. A holder waits for `ready`, so that the ticket does not come straight
- * back.
+ * back. An unable site without the ticket has nothing to lose, so it already stands aside for an `able` one.
  */
 type Needed = "able" | "ready"
 
@@ -219,14 +224,15 @@ function isAbleAt(node: ServiceState, service: ServiceConfig, site: SiteId, need
 }
 
 /**
- * Whether the service has waited too long for the voters to name their newest in-sync sets (SPEC RS19). A
- * service without replicas keeps the ticket here only if it can run without the database.
+ * Whether the service has waited too long for the voters to name their newest in-sync sets (SPEC RS19). The
+ * site has stalled only if this is true of all the ticket's services.
  */
 function hasStalled(node: ServiceState, situation: Candidacy): boolean {
   const { service, record, view, now } = situation
   if (isAssigned(record, view)) return false
   if (service.replicas !== true)
-    // It has no node, or waits for a service that must run before it (`startsAfter`), such as the database.
+    // A service without replicas needs no set. It counts as stalled only if it cannot run anyway: it has no
+    // able node, or waits for a service that must run before it (`startsAfter`), such as the database.
     return ableNodes(node, situation).length === 0 || startsAfter(node, service, view, now) !== undefined
   const awaited = awaitedPositions(node, situation)
   // While sites are unheard, `awaited` is the wait for them. It may last for `startedWithin`.
@@ -263,6 +269,8 @@ function reportsDataLost(node: ServiceState, situation: Candidacy): boolean {
   // The service has a primary, this site is not the holder, or an operator has chosen this site's data.
   if (isAssigned(record, view) || isWithoutTicket(node, service) || isLossAccepted(node, service))
     return false
+  // A stopped service has no primary here that could take writes, even though its data may be intact.
+  // Stopping it is how an operator gets to choose another site's data on purpose.
   if (record.wanted === "stopped") return true
   const awaited = awaitedPositions(node, situation)
   const isLost = (id: NodeId) => {
@@ -365,6 +373,8 @@ function siteOfFirstStart(node: ServiceState, situation: Candidacy): SiteId | un
   const sites = firstSites(node, situation)
   // This site's own data will do, or nothing is to start.
   if (sites.includes(node.self.site) || isPaused(node, situation)) return undefined
+  // All services of a ticket move together, so none of them may leave its data behind. Services of other
+  // tickets, and those without replicas, do not restrict the choice.
   const hasData = (each: ServiceConfig, site: SiteId): boolean => {
     if (each.ticket !== service.ticket || each.replicas !== true) return true
     if (newestSet(node, each) !== undefined) return hasDataAt(node, each, site)

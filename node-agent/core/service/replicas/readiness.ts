@@ -109,7 +109,7 @@ export function heldBack(node: ServiceState, service: ServiceConfig, now: Instan
   const { site } = node.self
   const record = node.ordered.services.find((each) => each.service === service.name)
   if (!hasQuorum(node, now)) return { cause: "no-quorum", reason: `${site} has no quorum` }
-  // A move of the ticket is also a reason not to start, but a passing one, so it is ignored here.
+  // Of the reasons not to start, only a move of the ticket is ignored, because it soon passes.
   const code = record && reasonNotToStart(node, service, record)?.code
   if (code === "maintenance") return { cause: "maintenance", reason: `it is in maintenance at ${site}` }
   if (code === "stopped-by-operator") return { cause: "stopped", reason: `an operator stopped it at ${site}` }
@@ -125,7 +125,10 @@ function cannotStore(name: string | undefined): Unreadiness | undefined {
   return name === undefined ? undefined : { cause: "unable", reason: cannotStoreText(name) }
 }
 
-/** Ignores the data, because the node is in sync and reports its position only once the primary is gone. */
+/**
+ * Why this in-sync node could not run the service. Its data is not judged, because a replica reports its
+ * position for that purpose only once the primary is gone.
+ */
 function obstacleOn(
   node: ServiceState,
   service: ServiceConfig,
@@ -134,8 +137,8 @@ function obstacleOn(
 ): Exclusion | undefined {
   const candidacy = candidacyOf(node, service.name, now)
   if (candidacy === undefined) return { code: "offline" }
-  // `withExpectedObstacles` treats a start as failed already if the node's precheck is sure that it would
-  // fail.
+  // A node checks in advance whether it could start the service. If that check is sure that a start would
+  // fail, `withExpectedObstacles` treats the start as failed already.
   return obstacleBesideData(node, { ...candidacy, view: withExpectedObstacles(candidacy.view) }, id)
 }
 
@@ -155,8 +158,8 @@ function noEligibleNode(
  */
 function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId): Unreadiness | undefined {
   const { config, self, sites, view } = node
-  // Voters that could not name the newest set even if they were reached: they are too old, or have none
-  // stored.
+  // These voters could not name the newest set even if they were reached, because their software is too old
+  // or they have stored none. This differs from a site's own `silent` flag, which means that it is not heard.
   const silent = silentVoters(node, service)
   const troubleOf = (voter: string): Unreadiness | undefined => {
     const found = silent.find((each) => each.voter === voter)
@@ -168,9 +171,9 @@ function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId):
       return troubleOf(site) ?? cannotStore(unableToStoreAt(node, site))
     return { cause: "site-unheard", reason: `${self.site} cannot reach ${site}, whose vote would be needed` }
   }
-  // A path to the witness may lead through the lost site (`outage`). `away` says why the witness would not
-  // vote. `doubt` is weaker: no member is known to reach it on a path that survives. Both count against its
-  // vote.
+  // A path to the witness may lead through the lost site, so the witness is judged under that `outage`.
+  // `away` says why it would not vote. `doubt` is weaker: no member is known to reach it on a path that
+  // survives. In both cases the forecast does without its vote.
   const outage = outageOfSites(node, [lost])
   const away = witnessTrouble(node, view?.members ?? [], outage)
   const doubt = witnessDoubt(node, view?.members ?? [], outage)
@@ -182,10 +185,11 @@ function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId):
       : { cause: "witness-unreachable", reason: `at ${self.site}, ${away}` }
   const left = sitesOfTicket(node, service.ticket).filter((site) => site !== lost)
   const voting = left.filter((site) => ofSite(site) === undefined)
-  // Enough voters are fine. Otherwise the first one with a problem is named.
+  // The voters without a problem are a majority.
   if (winsTicket(config, service.ticket, voting, ofWitness === undefined)) return undefined
-  // If none has a problem and the vote is still lost, the ticket has only two voters. That gives no reason
-  // here, but `site-loss.ts` reports such a configuration as not surviving before it looks at this result.
+  // The first voter with a problem is named. If none has one, the ticket has only two voters and cannot
+  // survive the loss of either. No reason is returned then, but operators are not misled, because
+  // `site-loss.ts` reports such a configuration before it looks at this result.
   return left.map(ofSite).find(Boolean) ?? (isWitnessVoter(config, service.ticket) ? ofWitness : undefined)
 }
 

@@ -1,13 +1,16 @@
 /**
  * What a node remembers about its own instance of a service with replicas (SPEC RS). `instance.ts` acts on
- * it.
+ * it, and nothing is decided here.
  *
- * Nothing is decided here, and none of it has to survive a restart: a restarted agent has lost the primary
- * role, and reads the in-sync set from its disk. Flight records contain these fields, so their names are
- * fixed. Terms:
+ * All of this is in memory only, and a restart may safely forget it. A restarted agent has lost the primary
+ * role, so the fields marked "As primary" are void anyway. As a replica, it measures its position and
+ * inspects its data anew. The lasting facts, which are the in-sync set and the marks, are stored elsewhere.
+ *
+ * Recordings of the agent (flight records) contain these fields, so their names are fixed. Terms:
  *
  * - The *in-sync set* lists the nodes that have every acknowledged write. The primary *waits for* them at
- *   each commit. A set is *in effect* once the driver has seen that happen, and they have all earlier writes.
+ *   each commit. A set is *in effect* once the driver has confirmed that commits wait for its nodes, and that
+ *   those nodes have all earlier writes.
  * - An *activation* is one assignment of the primary role, identified by its *epoch*. The primary is *open*
  *   once all in-sync nodes have its first write.
  * - A *position* is the epoch of the last primary that wrote to the data, and an offset such as an LSN.
@@ -31,22 +34,26 @@ export interface Instance {
   /** The latest order to follow a primary, as text. Undefined if the control process has none. */
   readonly followed: string | undefined
   /**
-   * The membership, the mark and the in-sync set for which the position was last requested (`positions.ts`).
+   * The last request for the instance's position, as a text made of the membership, the mark and the in-sync
+   * set. When that text changes, the old answer no longer counts (`positions.ts`).
    */
   readonly asked: string | undefined
   /** The instance's answer to that request, until all members have it. */
   readonly position: ReplicaReport | undefined
-  /** The epoch of the last primary that this agent has seen open. */
+  /**
+   * The epoch of the last primary that this agent has seen open. If it has missed the latest primary, its
+   * marks may be old, and the coordinator waits for more evidence before it promotes (SPEC RS37.2).
+   */
   readonly seenEpoch?: string | undefined
   /** The check of this replica's data, while another node is the primary. */
   readonly inspection?: Inspection | undefined
-  /** The result of the inspection, if the members should know it. */
+  /** The inspection's note for the status: the replica is behind, or has writes that the primary lacks. */
   readonly finding?: InstanceNote | undefined
   /** As primary: the position at which it was promoted. */
   readonly fork?: Position | undefined
   /** As primary: the replicas that writes have to wait for. */
   readonly waits: Waits | undefined
-  /** As primary: the latest set in effect, and the position that all its nodes have reached. */
+  /** As primary: the number of the latest set in effect, and a position that all its nodes have reached. */
   readonly proven: { readonly set: string; readonly position: Position } | undefined
   /** As primary: its current write position. */
   readonly offset: number
@@ -54,7 +61,7 @@ export interface Instance {
   readonly lags: ReadonlyMap<NodeId, Lag>
   /** As replica: whether it could be promoted, judging by its latest attempt to follow the primary. */
   readonly standing: Promotability | undefined
-  /** As primary: the replicas that confirm its writes in time. Undefined until its first report. */
+  /** As primary: the replicas that confirm its writes in time. Undefined until it reports progress. */
   readonly confirming: readonly NodeId[] | undefined
   /**
    * As primary: those of `confirming` that have not connected yet, and still have time to. Undefined if there
@@ -77,11 +84,15 @@ export interface Instance {
   readonly isMaintained?: boolean
 }
 
-/** The comparison of a replica's data with the marks, which decides whether it may be replaced. */
+/**
+ * The comparison of a replica's data with the marks (`inspection.ts`). A replica that cannot follow the
+ * primary is rewound or copied anew, unless the marks show that it has acknowledged writes that the primary
+ * lacks.
+ */
 export interface Inspection {
   /** The activation of the primary. */
   readonly epoch: string
-  /** The highest mark when the replica started, or this primary became known. */
+  /** The mark that the replica must reach: the highest when it started, or when this primary became known. */
   readonly mark: HighWaterMark | undefined
   /**
    * The replica's position, which decides whether its data may be replaced. Undefined until the first answer.
@@ -93,7 +104,10 @@ export interface Inspection {
   readonly answeredAt: Instant | undefined
 }
 
-/** A node's observations of a service with replicas at several sites. No decision depends on them. */
+/**
+ * What `site-watch.ts` has observed of a service with replicas at several sites. It serves only alerts and
+ * the status.
+ */
 export interface SiteWatch {
   /** Whether the in-sync set has nodes of several sites, and since when if this node saw that change. */
   readonly isSpread: boolean
@@ -110,8 +124,11 @@ export interface SiteWatch {
 }
 
 /**
- * `alone`: if the primary fails, the service waits for it. `too-small`: writes wait until another replica is
- * in sync.
+ * What a primary tells operators about its replicas:
+ *
+ * - `in-sync`: there is nothing to warn of.
+ * - `alone`: only the primary is in sync, so no other node can take over if it fails.
+ * - `too-small`: writes wait until another replica is in sync.
  */
 export type Redundancy = "in-sync" | "alone" | "too-small"
 
@@ -129,25 +146,37 @@ export interface Lag {
   readonly failures: readonly Instant[]
 }
 
-/** The in-sync set that was last delivered to this primary, as the order that its instance gets. */
+/**
+ * The order that tells the primary's instance which replicas its commits wait for. It is made from the
+ * in-sync set that the members last agreed on.
+ */
 export interface Waits {
   /** The activation of the primary. */
   readonly epoch: string
   /** The number of the set. */
   readonly set: string
-  /** Copied from the set into each mark. Marks of different histories cannot be compared. */
+  /**
+   * The set's history, a number that rises when the data goes back on purpose, as after an accepted loss.
+   * Each mark carries it, so that the marks of abandoned data no longer apply.
+   */
   readonly history: number | undefined
   /** The nodes that are in sync, joining or leaving, including the primary. */
   readonly nodes: readonly NodeId[]
-  /** Those of `nodes` that do not replicate. The primary acknowledges nothing instead (SPEC RS40). */
+  /**
+   * Those of `nodes` that stay in the set although they do not replicate. The primary does not wait for them.
+   * They miss no acknowledged write all the same, because each counts as `missing` (SPEC RS40).
+   */
   readonly detached: readonly NodeId[]
   /** How many more replicas have to be in sync before the primary acknowledges any write. */
   readonly missing: number
-  /** The state of the in-sync set that was last reported to operators. */
+  /** What operators were last told about the replicas. */
   readonly company: Redundancy
   /** The control process has been given this order. */
   readonly isOrdered: boolean
-  /** The position that this node's data must reach when it is measured just before its promotion. */
+  /**
+   * The position that this node's data must reach when it is measured again just before its promotion. The
+   * data may have been exchanged since the node was chosen (SPEC RS37.3).
+   */
   readonly needed?: Position | undefined
   /**
    * The primary's position before it was ordered to wait. All `nodes` that replicate have it once the set is
