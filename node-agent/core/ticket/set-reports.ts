@@ -7,8 +7,9 @@
  * has a higher number, which begins with the ticket's epoch (like a Raft term). The danger is a stale copy:
  * the old holder drops this site's replica and goes on writing, and this site later promotes that replica.
  *
- * The ticket's voters (its sites and the witness) prevent that. With each vote, a voter names the newest set
- * that it has stored. That is its "set report", and a holder uses only reports given at its own epoch.
+ * The ticket's voters (its sites and the witness) prevent that. With each vote, a voter names the number of
+ * the newest set that it has stored. That is its "set report", and a holder uses only reports given at its
+ * own epoch. The sets themselves travel in the sites' heartbeats and the witness's replies.
  * 1. The holder drops a node of another site in two steps. A first set lists the node as "leaving": it may
  *    not be promoted, but the primary still waits for it. The primary stops waiting only after a majority of
  *    the voters has reported that set (`isStoredByVoters`).
@@ -16,18 +17,22 @@
  *    than the one it knows (`sitesToAsk`). It is then "certain".
  *
  * Some voter is in both groups. It gave the old holder its report first, because a voter that has voted at
- * the new epoch gives no report at a lower one. So the new holder knows the set of step 1 or a later one, and
- * does not promote the dropped node.
+ * the new epoch gives no report at a lower one. A voter never replaces its set with an older one. So the new
+ * holder knows the set of step 1 or a later one, and does not promote the dropped node.
  *
  * That argument needs voters that remember. A voter that is new or has lost its state would seem to say that
- * nothing happened. So a set names the ticket's voters, and a report `counts` only if the voter's stored set
- * names the current ones (`isAtVoters`). An empty voter gets such a set only after some holder was certain
- * (`mayStore`). Until enough reports count, the new holder waits.
+ * nothing happened. So a set names the ticket's voters, and a report `counts` in step 2 only if the voter's
+ * stored set names the current ones (`isAtVoters`). An empty site stores such a set only after some holder
+ * was certain (`mayStore`). Until enough reports count, the new holder waits.
  *
- * There are three limits. An operator may end that wait by accepting the possible loss of writes. A voter
- * that is restored from a backup unnoticed gives a stale report (SPEC RS26.6). And a service's first set and
- * the sets of older agents name no voters. For those, the new holder instead asks each site that may have
- * made a later set, and trusts it to remember (`sitesWithUnknownSets`, SPEC RS29.5).
+ * The argument has these exceptions:
+ * - An operator may accept the possible loss of writes, which makes the holder certain without reports.
+ * - A voter that is restored from a backup unnoticed gives a stale report (SPEC RS26.6). A site that has lost
+ *   its state can give one too, in a case that `mayStore` describes.
+ * - "Older agents" run a release from before set reports. Their site's heartbeats stand in for its reports in
+ *   both steps, as explained at those branches.
+ * - A service's first set and the sets of older agents name no voters. For those, the new holder instead asks
+ *   each site that may have made a later set, and trusts it to remember (`sitesWithUnknownSets`).
  *
  * In stored and sent names, a set report is a `word` and this site's own vote is its `pledge`. A `view` is a
  * membership, and its coordinator decides for the site, like Pacemaker's DC. `storedSet` is the set that this
@@ -58,8 +63,9 @@ import type { SetReport, TicketState, TicketsState, TicketsStep } from "./state.
 import { holdsTicket, needsTicket } from "./votes.ts"
 
 /**
- * Whether this site has made the set itself, at its current ticket epoch. A set's first node is its primary,
- * whose site has made it.
+ * Whether this site has made the set itself, and not below the ticket epoch that this node knows. A higher
+ * epoch passes too, because this node may not have learnt the site's latest votes yet. So this does not show
+ * that the site holds the ticket. A set's first node is its primary, whose site has made it.
  */
 export function isOfThisGrant(node: TicketsState, state: TicketState, set: InSyncSet | undefined): boolean {
   if (set === undefined || ticketEpochOf(set.number) < state.epoch) return false
@@ -75,9 +81,9 @@ export function unheardSites(node: TicketsState, service: ServiceConfig): readon
   const state = node.tickets.get(service.ticket)
   // No other site can hold the ticket.
   if (state === undefined || !needsTicket(node, service.ticket)) return []
-  // Set reports reach only the coordinator, which needs them when the service has no owner and a node is to
-  // be promoted. In all other cases it is enough that the site has made a set at this epoch, because a
-  // coordinator had to pass this check before the epoch's first promotion.
+  // The coordinator must be certain whenever it is to choose a new primary. Other members get no set reports,
+  // and a service that has an owner needs no choice. In those two cases, a stored set that this site has made
+  // at this epoch is enough: it shows that a coordinator has passed this check at this epoch already.
   const isPromoting = node.view?.coordinator === node.self.id && !isAssigned(node, service)
   if (!isPromoting && isOfThisGrant(node, state, storedSet(node, service.name))) return []
   if (isCertain(node, service)) return []
@@ -101,7 +107,7 @@ function sitesToAsk(node: TicketsState, state: TicketState, service: ServiceConf
   const heard = reportsOn(state, service.name).filter(
     ({ number, counts }) => counts && compareSetNumbers(number, newest?.number ?? noSet) <= 0,
   )
-  // This site counts as one voter, if its own report would.
+  // This site counts as one voter if its own report would count. Its stored set is never newer than `newest`.
   const own = Number(isAtVoters(node, storedSet(node, service.name)))
   // Any group of this many voters overlaps every majority.
   const needed =
@@ -109,9 +115,8 @@ function sitesToAsk(node: TicketsState, state: TicketState, service: ServiceConf
   if (own + heard.length >= needed) return []
   const sites = otherSitesOf(node, state.ticket)
   const unheard = sites.filter((site) => !heard.some(({ voter }) => voter === site))
-  // Too few reports. That is still enough if this site's own counts, and each missing one is of a site with
-  // older agents, whose heartbeats stand in for it. Only sites make sets, so the witness's report is not
-  // needed once every site is accounted for.
+  // The reports are too few. But only sites make sets, so the witness is not needed if every site has
+  // answered: this one and the others with a report that counts, or those with older agents by heartbeat.
   const isAllReported = own === 1 && unheard.every((site) => isOlderAndDone(node, state, service, site))
   if (isAllReported) return []
   // If all other sites have reported and that is too few, all are named, so that the site keeps waiting.
@@ -148,12 +153,14 @@ function sitesWithUnknownSets(
   const set = newestSet(node, service)
   const setEpoch = ticketEpochOf(set?.number ?? noSet)
   const origin = siteOf(node, set?.nodes[0])
-  // `believeFrom` is set if an operator has accepted a replacement witness since this agent started. That
-  // witness may have granted the set's epoch again, to another site.
+  // `believeFrom` is set if an operator has accepted a replacement witness. That witness may have granted the
+  // set's epoch again, to another site, so all sites are asked. For a set below the previous epoch, they are
+  // all asked anyway. This precaution has a limit: an agent that restarts after the wait for the old
+  // witness's leases has ended no longer knows of the replacement (SPEC RS29.1).
   const mayBeGivenTwice = node.witness.believeFrom !== undefined && setEpoch === previousEpoch
   return otherSitesOf(node, state.ticket).filter((site) => {
-    // The site that made the set may have changed it since. The others can only have made one at a later
-    // epoch.
+    // The site that made the set may have changed it until this site's epoch began. Any other site can have
+    // made one only at an epoch between the set's and this site's, so it is asked only if there is one.
     const mayKnowMore =
       site === origin ? setEpoch <= previousEpoch : setEpoch < previousEpoch || mayBeGivenTwice
     const { through = -1 } = node.sites.get(site)?.replicas.get(service.name) ?? {}
@@ -234,8 +241,12 @@ export function mayStore(node: TicketsState, service: ServiceConfig, set: InSync
   // The set would not make this site's reports count, or they count already and so nothing is forgotten.
   if (!isAtVoters(node, set) || isAtVoters(node, storedSet(node, service.name))) return true
   // Otherwise this site must be certain, or another site must have sent its set while it was certain. The
-  // newest known set is then at least as new as that one.
+  // newest known set, which is the one that gets stored, is then at least as new as that one.
   if (isCertain(node, service)) return true
+  // `wasCertain` has no epoch or age. It is kept only in memory, so a node that has lost its state and
+  // restarted can have it only from a heartbeat that arrived afterwards. But a member that keeps running
+  // keeps the flag when its site drops its sets (SPEC RS26.1). The flag then predates the loss, and nothing
+  // checks that the newest set that this member has heard of is as new as the forgotten one.
   return [...node.sites.values()].some(({ replicas }) => replicas.get(service.name)?.wasCertain === true)
 }
 
@@ -247,7 +258,8 @@ export function knowsNoSetYet(node: TicketsState, service: ServiceConfig): boole
 
 /**
  * Whether the next set may be the first one that names the voters: this site is certain, no voter is known to
- * be too old to keep sets, and every other site has reported no newer set (SPEC RS29).
+ * be too old to keep sets, and every other site has reported no newer set (SPEC RS29.2). A report shows that
+ * its site runs no older agent. It need not have `counts`, which no voter can have before such a set exists.
  */
 export function mayNameVoters(node: TicketsState, service: ServiceConfig): boolean {
   const state = node.tickets.get(service.ticket)
@@ -258,8 +270,8 @@ export function mayNameVoters(node: TicketsState, service: ServiceConfig): boole
 }
 
 /**
- * Whether a majority of the voters had stored this set when they voted at its epoch. Only then may the
- * primary stop waiting for the nodes that are leaving it (SPEC RS24).
+ * Whether a majority of the voters had stored `set`, this site's stored set, when they voted at its epoch.
+ * Only then may the primary stop waiting for the nodes that are leaving it (SPEC RS24).
  */
 export function isStoredByVoters(node: TicketsState, service: ServiceConfig, set: InSyncSet): boolean {
   const { name, ticket } = service
@@ -268,7 +280,9 @@ export function isStoredByVoters(node: TicketsState, service: ServiceConfig, set
   // set names no voters, because a new holder then waits to hear from this site itself.
   if (state === undefined || !needsTicket(node, ticket) || !isAtVoters(node, set)) return true
   const named = reportsOn(state, name).filter(({ number }) => number === set.number)
-  // This site and the voters that have named exactly this set are a majority.
+  // This site and the voters that have named exactly this set are a majority. `counts` is not checked,
+  // because these reports say what a voter has stored. The flag matters only as proof that it has seen
+  // nothing newer.
   if (isOfThisGrant(node, state, set) && 1 + named.length >= ticketMajority(node.config, ticket)) return true
   // No majority has reported the set. The nodes may still leave if each is at a site with older agents, which
   // send no set reports, and that site's heartbeat names this set. A node is promoted only by its own site,
@@ -293,10 +307,11 @@ export function isStoredAt(
 ): boolean {
   const state = node.tickets.get(ticket)
   if (state === undefined || site === node.self.site || hasOlderSiteStored(node, set, site)) return true
-  // A member here runs an agent from before set reports, and would get none as the coordinator. The site must
-  // act the same under any coordinator, so it skips this check, as those agents do. The primary waits for the
-  // joining node all the same, so the node misses no write. In this state a node of another site joins only
-  // when an operator moves the ticket there (SPEC RS29.3).
+  // A member here runs an older agent, and would get no reports as the coordinator. The site must act the
+  // same under any coordinator, so it skips this check, as those agents do. The joining node then lacks this
+  // protection until the set reaches its site. What remains is that only diverged data is replaced, and a
+  // node joins only while it follows the primary. In this state, a node of another site joins only when an
+  // operator moves the ticket there (`canSiteStoreSet`).
   if (state.hasOlderAgent === true) return true
   return reportsOn(state, name).some(({ voter, number }) => voter === site && number === set.number)
 }
