@@ -2,17 +2,21 @@
  * Settles a forced quorum between two sides that reach the witness but not each other (SPEC FQ12).
  *
  * An operator has told one node, the *anchor*, that the absent nodes are off, and its membership acts without
- * their votes. If those nodes return behind a partition, no direct notice (`notices.ts`) reaches them, and
- * they could get a second quorum with the witness's vote. So the forced side names the force in its posts,
- * and the witness repeats it in its replies. A node that learns of it decides as it would on a notice:
+ * their votes. If those nodes return behind a partition, the anchor's direct notices (`notices.ts`) do not
+ * reach them, and they could get a second quorum with the witness's vote. So the forced side names the force
+ * in its requests to the witness (*posts*), and the witness reports it in its replies to the others. A node
+ * that learns of the force in this way does one of two things:
  *
- * - If it ran all along, it *refutes* the force. The witness passes that on, and the forced side stops.
- * - Otherwise it stops using the witness's vote, for its site's quorum or for tickets.
+ * - It *refutes* the force if it was never off: it or a fellow member was running before the force began, and
+ *   it has been active with quorum since. The witness passes that on, and the forced side stops.
+ * - Otherwise it gives up the witness's vote for tickets (the right to run services, as in Booth). At the
+ *   anchor's site it also gives up that vote for the site's quorum.
  *
- * No report gives a right without ordinary votes, so a false one cannot start a service. Nor can a report
- * stop an unforced side that has its majorities without the witness, because a faulty witness must not be
- * able to stop a healthy cluster. The price is that such a side continues beside the forced one until they
- * hear each other. `view.voice` is the stored name of the witness's vote for the site's quorum.
+ * Both answers only take rights away, so a false report can stop services, but cannot give one a second
+ * owner. This file cannot prevent an overlap, in which both sides act, and it does not end every one. An
+ * unforced side that has its majorities without the witness continues, because a faulty witness must not be
+ * able to stop a healthy cluster. Two sides that are both forced continue too. Such an overlap lasts until
+ * the sides hear each other directly.
  */
 
 import { elapsed, type Instant, instant, millis } from "../../../protocol/units.ts"
@@ -41,8 +45,8 @@ export function forceToPost(node: ServiceState, now: Instant): Pick<Summary, "fo
 }
 
 /**
- * Notes whether the witness is too old to relay a force. That is stored, because the witness may be
- * unreachable when an operator needs the command.
+ * Notes whether the witness is too old to relay a force, which the command that forces quorum checks
+ * (`command.ts`). The answer is stored, because the witness may be unreachable by then.
  */
 export function noteWitnessVersion(step: ServiceStep, reply: Reply): void {
   const isWitnessOlder = reply.relays_force ? undefined : true
@@ -57,28 +61,37 @@ export function onReportedForce(step: ServiceStep, { forced: reported }: Reply):
   noteForcedBy(node, undefined)
   if (reported === undefined) return
   const { id, anchor } = reported
-  // The other side was running. If this node obeys that force, it ends here.
+  // A node of the other side has refuted the force. If this node obeys that force, it stops doing so.
   if (reported.refuted === true) return onForceOver(step, { id, outcome: "refuted" })
   const site = node.peers.get(anchor)?.node.site
-  // The anchor is no peer, this node obeys a force already, or it knows how this one ended.
+  // The report is ignored if the anchor is this node or unknown, or if this node knows how the force ended.
+  // It is also ignored while this node obeys any force. If it is the same one, the report is no news. If it
+  // is another one, only direct notices decide between the two, and the header's limit applies until then.
   if (site === undefined || node.forced !== undefined || node.durable.state.pastForce?.id === id) return
   // The anchor is a member here or at a site that is heard, so its own notices arrive and decide.
   if (node.view?.members.includes(anchor) || isPresentElsewhere(node, anchor)) return
-  // The reply does not list the named nodes. A node that does not hear the anchor takes itself to be one.
+  // The reply does not list the nodes that the operator declared to be off. This node does not hear the
+  // anchor, so it assumes that it is one of them.
   const force = { id, anchor, site, off: [node.self.id] }
   const since = instant(now - reported.age_ms)
-  // This node ran all along and refutes the force. The next post says so.
+  // This call decides whether this node was never off. If so, it stores the refutation and raises an alert,
+  // and the next post tells the witness.
   if (outcomeOf(step, force, since) !== undefined) return postSoon(node)
   noteForcedBy(node, anchor)
+  // This only raises an alert, if this node has acknowledged writes as a primary since the force began.
   reportWritesSince(step, force, since)
-  // Giving up votes is left to the coordinator.
+  // Only the coordinator (Pacemaker: DC) gives up the votes that were granted already.
   if (!isDriving(node)) return
-  // The anchor is at this site, and this membership has the witness's vote. The vote is valid for one ring
-  // only, so forming a new ring gives it up.
+  // The anchor is at this site, and this membership has the witness's vote for quorum (`voice`). Only a
+  // membership that needs this vote claims it (`quorum-lease.ts`), so a majority never takes this branch. The
+  // vote is valid for one ring only, so forming a new ring gives it up. The tickets need no release here,
+  // because a membership without quorum can run no service under them.
   if (yieldsQuorumLease(node) && node.view?.voice.deadline !== undefined) {
+    // This only raises an alert, if this node owns a service and has been active during the force.
     reportOverlap(step, force, since)
     return enterGather(step, "quorum-forced", undefined)
   }
+  // Of the tickets that other sites may hold too, this site releases those that rest on the witness's vote.
   for (const state of sharedTickets(node)) {
     // The ticket is not held here, or the votes of sites are a majority without the witness.
     if (!holdsTicket(node, state, now) || (ticketOfSitesUntil(node, state) ?? now) > now) continue

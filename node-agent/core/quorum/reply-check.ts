@@ -22,12 +22,17 @@ import type { Reply } from "../../../protocol/witness/summaries.ts"
 /** Why a post failed whose reply no correct witness would send. */
 export const implausible = "implausible"
 
-/** A node may have missed any number of grants up to here: one each second for 136 years. */
+/**
+ * Any epoch up to this one is accepted, because a node may have missed any number of grants. It allows for
+ * one grant each second for 136 years.
+ */
 const epochUnseenMax = 2 ** 32
 
 /**
- * Sites count on from the highest epoch that a witness has shown, so a fixed limit would lock out the next
- * witness. At 1,000 replies a second, steps of this size take 69 years to reach `counterMax`.
+ * Above `epochUnseenMax`, a ticket's epoch may exceed the highest known one by this much. A fixed limit would
+ * not do: a faulty witness could show an epoch at the limit, sites would claim the next one, and every
+ * correct reply would then be rejected, even from a replacement witness. At 1,000 replies a second, steps of
+ * this size take 69 years to reach the highest epoch that a reply may have (`counterMax`).
  */
 export const epochStepMax = 64
 
@@ -45,7 +50,7 @@ export function usablePart(
   const isInRange = ({ name, epoch }: Pick<LeaseSummary, "name" | "epoch">): boolean =>
     epoch <= Math.max(epochUnseenMax, (known.get(name) ?? 0) + epochStepMax)
   const isPlausible =
-    // The token carries these digits as a number.
+    // The ring's token carries the first eight digits of the witness's id as a number.
     /^[0-9a-f]{8}/.test(reply.witness) &&
     // No epoch can be released before it was granted.
     leases.every((lease) => isInRange(lease) && lease.releasedEpoch <= lease.epoch) &&

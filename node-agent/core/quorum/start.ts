@@ -3,7 +3,8 @@
  *
  * It has no membership (`view`) and no lease, so it has no quorum until it has joined a ring and the votes
  * are counted again. Rights are never restored from disk, because their deadlines were on a clock of the
- * previous run. Besides the operators' standing orders, only what restricts the node is restored:
+ * previous run. The operators' lasting settings (*orders*), such as a stopped service or a node in standby,
+ * are restored, but give no quorum. Everything else that is restored only restricts the node:
  *
  * - the highest quorum epoch that it has used (`voiceEpoch`), so that later decisions outrank earlier ones;
  * - the id of the witness that it trusts (the *pin*), or that this id was lost, so that it does not accept
@@ -27,7 +28,8 @@ export function startQuorum(
   now: Instant,
 ): Omit<QuorumState, Exclude<keyof RingState, "view">> {
   const { witness, voiceEpoch, pinLost } = durable.state
-  // How much of the wait had passed is unknown, so it begins again (SPEC W6).
+  // The node claims no vote from a replacement witness before `believeFrom`, when the old one's leases have
+  // expired. How much of that wait had passed before the restart is unknown, so it begins again (SPEC W6).
   const believeFrom =
     witness?.waits === true ? after(now, longestLease({ config, configuration })) : undefined
   return {

@@ -7,8 +7,9 @@
  * So the renewals end when no service is left that can still stop, or when the services' stop timeouts have
  * passed.
  *
- * Either outcome is safe. While the site renews the ticket, no other site gets it. When it ceases to, the
- * ticket expires without a release, and the next site fences as it would after a crash.
+ * Neither renewing nor giving up can let two sites run a service. While the site renews the ticket, no other
+ * site gets it. If the renewals end before the site can release the ticket, it expires, and the next site
+ * fences as it would after a crash.
  */
 
 import { dependentsOf, stopTimeOf } from "../../../protocol/configuration/stop-times.ts"
@@ -62,7 +63,8 @@ export function isStopping(node: TicketsState, ticket: Ticket, now: Instant): bo
     // The service belongs to another ticket.
     if (!config.services.some((each) => each.name === service && each.ticket === ticket)) return false
     const { owner, incarnation } = assignment
-    // An agent that has restarted finishes the stop, but the assignment may outlast it.
+    // The owner's agent has restarted, and reports the service as stopped. The assignment to its previous run
+    // may still be recorded, but there is no stop left to wait for.
     const hasRestarted = view.incarnations.get(owner) !== incarnation
     if (hasRestarted && view.phases.get(owner)?.get(service)?.phase === "stopped") return false
     return !cannotStop(node, owner, service)

@@ -51,7 +51,12 @@ export function lossNow(
   if (siteOf(node, command.node) !== node.self.site)
     return refused("unable", "that node is at another site: run the command there")
   const isLostThere = ifComplete !== true && sitesReporting(node, service, "lostFor").length > 0
-  // Another site may hold the ticket, and has not reported that it has lost the data too.
+  // The ticket is a site's right to run the service, as in Booth. A site without it cannot rule out a primary
+  // elsewhere, so it accepts the command only in two cases:
+  // - The holder reports that it has no primary, and has lost the data too or was told to stop the service.
+  // - A majority of the ticket's voters seems reachable and free to vote for this site (`isInReach`).
+  // Neither case is a proof, and neither has to be. The command only records consent, and this site changes
+  // no set and promotes no node until it holds the ticket.
   if (ticket !== undefined && isWithoutTicket(node, service) && !isLostThere && !isInReach(step, ticket))
     return refused(
       "unable",
@@ -61,17 +66,22 @@ export function lossNow(
   const name = nameOf(node, command.node)
   const inSync = newestSet(node, service)?.nodes ?? []
   const inSyncMember = inSync.find((id) => view?.members.includes(id))
-  // A forced quorum needs this command even for an in-sync node. It must not pick a stale one by mistake.
+  // Under a quorum that an operator has forced, even an in-sync node may need this command, because absent
+  // nodes may know a newer set (SPEC FQ10). The operator may then mean to lose nothing, so a node outside the
+  // set is refused while an in-sync one is a member.
   if (view?.isForced === true && inSyncMember !== undefined && !inSync.includes(command.node))
     return refused(
       "unable",
       `${nameOf(node, inSyncMember)} was in sync after ${name} had dropped out; choose that node, or stop its agent first`,
     )
   const position = view && record && positionOf(node, { service, record, view }, command.node)
-  // A disk is never created empty. An operator may have declared it up to date since it gave its position.
+  // A replicated disk (DRBD) is exempt from the next check. The cluster never creates one empty, and an
+  // operator may have declared it up to date since the node reported its position (how far its data goes).
   const [first] = service.resources
   const isDisk = first !== undefined && kindNamedBy(first, node.kinds)?.replicas?.isDisk(first) === true
-  // `--create` must match the facts: an empty directory is more often an unmounted disk than an intention.
+  // `--create` must match the facts: an empty directory is more often an unmounted disk than an intention. If
+  // the node has reported no position yet, `candidates.ts` still refuses to promote it empty without the
+  // flag.
   if (position !== undefined && !isDisk && ifComplete !== true && isEmpty(position) !== (create === true))
     return refused(
       "unable",
@@ -84,7 +94,9 @@ export function lossNow(
     if (data === "lost") return refused("unable", `the data on ${name} lacks writes that it had before`)
     if (data === "unknown") return refused("busy", `${name} has not reported the state of its data`)
   }
-  // Older agents do not know these fields.
+  // Older agents do not know these fields, so they are left out while one is a member, and all members record
+  // the same thing. Two protections are then missing. The set is not marked as final (`set-scope.ts`), and a
+  // node that turns out to be empty only after the check above is promoted even without `--create`.
   const isFinal = ifComplete === true && ringVersion(node) >= scopesSets
   const consent = create === true && ringVersion(node) >= sharesMarks && { create }
   return {

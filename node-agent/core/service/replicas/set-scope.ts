@@ -3,15 +3,20 @@
  *
  * The set lists the nodes that have every acknowledged write. That stops being true if the data changes
  * behind the cluster's back, and the set has then *lapsed*. There are two cases: the service was given other
- * data directories, or it was removed, and its last primary ran on its own (the set is *final*).
- * `candidates.ts` then requires the positions of all nodes before it promotes one, as on a first start.
+ * data directories, or it was removed, and its last primary was left to run on its own (the set is *final*).
+ *
+ * A lapsed set is not enough to promote a node. `candidates.ts` then waits until all nodes of the service
+ * have reported their *positions*: the epoch of the last primary that wrote their data, and an offset. So the
+ * data of an absent node is never passed over. This file does not notice data that is replaced within the
+ * same directory. `data-checks.ts` looks for that by comparing positions.
  *
  * A lapsed set is not deleted, because a node that was down would bring an older one back, and that would
- * look valid. Instead each set carries a digest of its directories, so every node that has it comes to the
- * same conclusion.
+ * look valid. Instead each set carries a digest of its directories (`data`), so every node that has it comes
+ * to the same conclusion. A set has no digest if the service declares no directory or a release before 0.3.0
+ * made the set. Such a set lapses only by being final.
  *
- * A *position* is the epoch of the last primary that wrote, and an offset. A set's `floor` is a position that
- * all its nodes have reached. It is empty until the first primary takes writes, and after an accepted loss.
+ * A set's `floor` is a position that all its nodes have reached. It is empty until the first primary takes
+ * writes, and after an operator has accepted a loss of data.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
@@ -20,7 +25,7 @@ import type { ServiceState } from "../state.ts"
 
 type Described = Pick<ServiceState, "kinds">
 
-/** A digest (FNV-1a), because sets must fit into datagrams and memos. Omitted without a data directory. */
+/** A digest (FNV-1a) of the directories. It is short, because a set must fit into a datagram. */
 export function scopeOf({ kinds }: Described, { resources }: ServiceConfig): Pick<InSyncSet, "data"> {
   const paths = resources.flatMap((each) => kindNamedBy(each, kinds)?.dataDirectories(each) ?? [])
   if (paths.length === 0) return {}
@@ -34,7 +39,7 @@ export function isOfOtherData(node: Described, service: ServiceConfig, set: InSy
   return set?.data !== undefined && set.data !== scopeOf(node, service).data
 }
 
-/** The data may have been replaced since the set was ordered. */
+/** Whether the data may have been replaced since the set was made. */
 export function hasLapsed(node: Described, service: ServiceConfig, set: InSyncSet | undefined): boolean {
   return set?.isFinal === true || isOfOtherData(node, service, set)
 }
@@ -45,7 +50,11 @@ export function isEmpty({ epoch, offset }: Position): boolean {
   return epoch === "0" && offset === 0
 }
 
-/** The floor does not prevent the promotion of a node without data, which would create a database. */
+/**
+ * Whether the set's floor is empty, so that a node without data reaches it. Promoting that node would create
+ * a database, so `candidates.ts` first requires all nodes to report that they are empty too, unless an
+ * operator has chosen the node. A set without a digest is exempt, and any of its nodes may be promoted.
+ */
 export function allowsCreation(set: InSyncSet): boolean {
   return set.data !== undefined && isEmpty(set.floor)
 }

@@ -66,13 +66,16 @@ export function takeoversOfTicket(node: TicketsState, ticket: Ticket, site: Site
   return node.config.services.flatMap((each) => (each.ticket === ticket ? takeoverAt(node, each, site) : []))
 }
 
-/** A site that would run none of a ticket's services claims last if another one would try (SPEC S31.4). */
+/**
+ * Whether a site lets the others claim the ticket first (SPEC S31.4). It does if it is ready for none of the
+ * ticket's services, and another site names a node on which it would try to run one.
+ */
 export function claimsLast(own: readonly Takeover[], others: readonly Takeover[]): boolean {
   const wouldTry = (takeover: Takeover) => takeover.readiness !== "not-ready" && takeover.node !== undefined
   return own.every(({ readiness }) => readiness === "not-ready") && others.some(wouldTry)
 }
 
-/** The first of these sites to claim a vacant ticket. They are in the ticket's order of preference. */
+/** The site that would claim a vacant ticket first. `sites` is in the ticket's order of preference. */
 export function firstClaimant(
   sites: readonly SiteId[],
   takeoversAt: (site: SiteId) => readonly Takeover[],
