@@ -3,13 +3,18 @@
  * CP6).
  *
  * A cloned machine or a restored backup has the node's keys and state, so to the witness it looks like a
- * restart. It could get the witness's vote and run services beside the real node. So each post names this
- * start of the agent, and says whether any peer has answered it. The witness refuses the claims of a start
- * that is alone while the node's ring is still reporting.
+ * restart. It could get the witness's vote and run services beside the real node. So each post (a request to
+ * the witness) names this run of the agent, and says whether the run is *alone*: no peer has answered it yet.
+ * A copy is usually alone, because the peers talk to the real node. The witness gives no vote to a run that
+ * is alone while the node's last ring of several nodes still reports. A node that really restarted is
+ * accepted once it reaches a peer, or once that ring has ended or fallen silent.
  *
- * That decision is the witness's. This file supplies the two facts, and spreads the reported copies to the
- * members for display. It also answers `quorumbeat witness reclaim`, with which an operator confirms that no
- * copy is running, so that the witness accepts a node again that a copy has displaced.
+ * This check misses a copy that reaches a peer or was copied with its memory, and a copy of a node that is in
+ * no such ring. A separate check keeps an agent idle on a machine with the wrong addresses or hardware
+ * identity (SPEC CP1, CP2). A copy that passes both checks can act beside the real node.
+ *
+ * The witness makes the decision. This file supplies the two facts, tells the members which nodes have a copy
+ * (for display only), and answers `quorumbeat witness reclaim`.
  */
 import type { NodeId } from "../../../protocol/units.ts"
 import { tellsOfCopies } from "../../../protocol/version.ts"
@@ -28,11 +33,16 @@ export function startToPost({ startId, sessions, peers }: QuorumState): Pick<Sum
   return isAlone ? { start: startId, alone: true } : { start: startId }
 }
 
-/** Only the coordinator posts regularly, so it informs the members. Older agents do not know the message. */
+/**
+ * Passes on the witness's list of nodes that have a copy. Only the coordinator posts regularly, so it sends
+ * the list to the members as an ordered message of the ring.
+ */
 export function noteCopies(step: QuorumStep, { copies = [] }: Reply): void {
   const { node } = step
   // This node is not the acting coordinator, or the members know this list already.
   if (!isDriving(node) || copies.join() === (node.view?.copies ?? []).join()) return
+  // A ring with older agents does not know the message, so only this node notes the list. Otherwise one
+  // message is under way at a time, and a later reply brings any change that was skipped.
   if (ringVersion(node) < tellsOfCopies) onCopiesDelivered(node, copies)
   else if (beginAct(node, "copies")) order(step, { kind: "copies", nodes: copies })
 }
@@ -42,7 +52,13 @@ export function onCopiesDelivered(node: QuorumState, copies: readonly NodeId[]):
   updateView(node, () => ({ copies }))
 }
 
-/** The operator's request waits for the outcome of this post. */
+/**
+ * Notes that the operator's `quorumbeat witness reclaim` waits for the outcome of this post.
+ *
+ * The witness accepts only posts with rising numbers from each node, so a copy that has posted higher numbers
+ * locks the real node out. With the command, an operator confirms that no copy is running, and the witness
+ * continues from this node's numbers. Nothing can verify that confirmation.
+ */
 export function noteReclaim(node: QuorumState, request: number, post: number): void {
   node.witness = { ...node.witness, reclaim: { request, post } }
 }
@@ -60,6 +76,7 @@ export function endReclaim(step: QuorumStep, post: number, failure: string | und
 
 function resultOf(failure: string | undefined): CommandResult {
   if (failure === undefined) return { kind: "done", message: "the witness accepts this node's posts" }
+  // A witness that knows the command skips the check for rising numbers, so only an old one refuses this way.
   const message =
     failure === "refused:counter-not-rising"
       ? "the witness is too old for this command; deploy the new witness first"

@@ -6,8 +6,9 @@
  * memberships that share no node, and `pin.ts` detects a witness that has lost its state. `core/witness.ts`
  * builds the posts to the witness and dispatches its replies.
  *
- * The tasks below are housekeeping. If one runs late, a vote is withheld, an alert is delayed or an upgrade
- * is noted later, but no right lasts longer.
+ * The tasks below are housekeeping. If one runs late, this node withholds its vote for longer, an alert is
+ * delayed, or a peer's upgrade is noticed later. None of them ends a lease, so none can let a service run for
+ * too long.
  */
 
 import { type Due, noWakeUp } from "../step/due.ts"

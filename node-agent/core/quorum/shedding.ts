@@ -6,12 +6,15 @@
  * tables fail, it saves what is left for votes, and names a level in its replies:
  *
  * - `history`: it drops events that only go into the history. Nodes stop sending those, and repeats.
- * - `reserve`: only the quota for votes is left, and it stores no events.
- * - `failure`: it cannot store events.
+ * - `reserve`: only the quota for votes is left, and it stores no events. Nodes drop the same events.
+ * - `failure`: it cannot store events. The quota is not the problem, so nodes drop nothing here.
  *
- * At the last two levels a reply is no receipt, so the events stay queued and are posted again when the level
- * ends. At every level, events wait for the next regular post (the *keepalive*) unless they are critical.
- * Claims for votes never wait, so a mistake here delays or loses an alert, but affects no right.
+ * At the last two levels a reply does not mean that the events were stored. They stay queued (`unstored`),
+ * and are posted again when the witness stores events again. At every level, events wait for the next regular
+ * post (the *keepalive*), except that a critical one goes at once if the last post had none.
+ *
+ * Requests for votes never wait for any of this, so a mistake here can delay or lose an alert, but cannot
+ * affect who runs a service.
  */
 import { isCritical, isHistory, withoutRepeats } from "../../../protocol/events/queue.ts"
 import type { Reply, ReportedEvent } from "../../../protocol/witness/summaries.ts"

@@ -4,12 +4,13 @@
  *
  * A healthy cluster does not use that vote, so a broken path to the witness would otherwise show only during
  * a failover. *Trouble* means that the vote is known to be unavailable, and *doubt* that no member is known
- * to reach the witness. The result goes only into the status and the forecast. No right depends on it, so a
- * mistake gives a false or a missing warning.
+ * to reach the witness. The caller names the members that would survive, and the assumed failure (`outage`),
+ * which may cut their paths to the witness too.
  *
- * The `pin` is the id of the witness that this node trusts. A witness with another id, or one that has lost
- * state, is in `quarantine`, and its votes are ignored (`pin.ts`). A member's `uplink` is the state of its
- * path to the witness. An `outage` is the assumed failure, which may cut that path too.
+ * The result goes into the status and its forecast of which failures the cluster would survive. Other sites
+ * hear of it too, and a site with a failing disk does not give up its ticket for one that reports trouble
+ * (`service/plan/failing-disk.ts`). Quorum and tickets need the witness's real vote, so a mistake here can
+ * give a wrong warning or a poor choice of site, but never a second owner.
  */
 import type { NodeId } from "../../../protocol/units.ts"
 import { dependencyOf, dependencyText, type Outage } from "./path-dependencies.ts"
@@ -26,16 +27,21 @@ export function witnessTrouble(
 ): string | undefined {
   const { witness, self, health, peers } = node
   const { quarantine, pin, reason = "", refused } = witness
+  // The pin is the id of the witness that this node trusts. A witness with another id, or one that has lost
+  // state, is in quarantine, and its votes are ignored (`pin.ts`).
   if (quarantine !== undefined) return "the witness's vote would be needed, but the witness is quarantined"
   if (pin === undefined) return "the witness's vote would be needed, but the witness is not known yet"
   if (reason === restored) return "the witness's vote would be needed, but it gives none after its restore"
   if (isConfigurationRefused(reason))
     return "the witness's vote would be needed, but the witness refuses this configuration"
+  // A member counts unless its connection to the witness (`uplink`) is known to fail, the witness refuses its
+  // posts, or it is this node and has reported the witness as unreachable (`lost`).
   const reaches = (id: NodeId): boolean => {
     const isOwn = id === self.id
     const uplink = isOwn ? health.uplink : peers.get(id)?.health?.uplink
     return uplink !== "failing" && !refused.includes(id) && !(isOwn && witness.lost)
   }
+  // Each entry says how the outage cuts one member's path, and is undefined if it does not.
   const cuts = members.filter(reaches).map((id) => dependencyOf(node, id, "witness", outage))
   // One member is enough whose path survives the outage, or that has another path to try.
   if (cuts.some((cut) => cut === undefined || cut.hasAlternative)) return undefined

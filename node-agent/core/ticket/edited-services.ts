@@ -1,20 +1,22 @@
 /**
  * Keeps a takeover safe while the configuration file is edited on one node after another (SPEC S27).
  *
- * The "terms" of a service are what other nodes rely on when they take it over: which nodes may run it, who
- * votes on its ticket, and how long to wait until a lost owner has certainly stopped. A node with the old
- * file would take the service over on the old terms, and might not wait long enough for an owner that uses
- * the new ones. So each node remembers the former terms, and an edited service starts only when all sites of
- * its old and its new ticket have the new file. Until then its terms are "open". Waiting too long only delays
- * the start.
+ * The *terms* of a service are what other nodes rely on when they take it over: which nodes may run it, who
+ * votes on its ticket (the right of one site to run it, as in Booth), and how long to wait until a lost owner
+ * has certainly stopped. An edit of the terms brings two dangers:
  *
- * The former terms outlast that wait, because an absent owner may still have to be fenced by them. A node
- * drops them when its membership next assigns the service to a node, which requires that all earlier owners
- * were fenced on the former terms too (`configuration/spread.ts`).
+ * - A node with the old file might not wait long enough for an owner that uses the new terms. So an edited
+ *   service is not assigned until all sites of its old and its new ticket have the new file. Until then its
+ *   terms are *open*. Open terms delay a start, and are no reason to stop a running service.
+ * - A node with the new file might not wait long enough for an owner that still uses the old terms. So each
+ *   node stores the former terms, and a takeover fences every absent node that may run the service under
+ *   either terms, with the longer wait (`service/coordinator/placement.ts`).
  *
- * Two consequences for the ticket (the right of one site to run its services, as in Booth) are here too: a
- * new claim takes account of the epochs at which its services ran under other tickets, and a site that could
- * start nothing should not keep the ticket from the others. Epochs number the claims, like Raft's terms.
+ * A node drops the former terms when its membership next assigns the service (`configuration/spread.ts`).
+ * Both dangers are over by then, because that assignment had to wait for the new file and for the fencing.
+ *
+ * This file also decides which epoch a new claim of a ticket must exceed, and whether a site that could start
+ * nothing leaves the ticket to others. Epochs number the claims, like terms in Raft.
  */
 
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
@@ -54,10 +56,10 @@ export function isTermsOpen(node: TicketsState, service: ServiceConfig): boolean
  * token, so it should not decrease for a service that had another ticket before (SPEC I3). `heardEpoch` is
  * the highest epoch of a ticket that this node has heard of.
  *
- * This has two limits. A former ticket that is no longer in the file has no state here, and counts as 0. And
- * a ticket that needs no new claim keeps its epoch. A service may then get a lower epoch than it had. Its
- * earlier owners are fenced all the same, but a resource that remembers the highest token rejects the new
- * owner until an operator resets that resource.
+ * A service can still get a lower epoch in two cases: its former ticket is no longer in the file and so
+ * counts as 0, or the site already holds its new ticket and makes no new claim. That cannot give it two
+ * owners, because the fencing of earlier owners does not depend on the token. But a resource that remembers
+ * the highest token rejects the new owner until an operator resets that resource.
  */
 export function highestEpoch(node: TicketsState, { ticket, heardEpoch }: TicketState): Epoch {
   const services = node.config.services.filter((service) => service.ticket === ticket)
@@ -73,11 +75,12 @@ export function highestEpoch(node: TicketsState, { ticket, heardEpoch }: TicketS
 
 /**
  * Whether no service of the ticket is assigned here and none could start, because its terms are open or this
- * site has no in-sync replica of it. The site then neither claims nor renews the ticket. An assignment counts
- * only while its owner is a member and has not restarted its agent since (the same `incarnation`).
+ * site has no in-sync replica of it. The site then neither claims nor renews the ticket, so that another site
+ * can get it. This is only policy: that site still needs the votes and the fencing of any takeover.
  */
 export function cannotRunServices(node: TicketsState, ticket: Ticket): boolean {
   const services = node.config.services.filter((service) => service.ticket === ticket)
+  // An assignment counts only while its owner is a member and has not restarted its agent since.
   const isAssigned = ({ name }: ServiceConfig) =>
     node.ordered.services.some(
       ({ service, assignment }) =>

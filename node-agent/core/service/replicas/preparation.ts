@@ -1,13 +1,14 @@
 /**
  * Decides whether a planned stop of a primary waits for it to prepare (SPEC RS14.3).
  *
- * A database flushes its buffers when it shuts down, and no client can write meanwhile. So before a move, a
- * standby or an agent's shutdown, the primary is told to do that work (PostgreSQL: a checkpoint) while it
- * still accepts writes. The stop is put off until it reports that it is prepared, or for `preparedWithin`.
+ * A database flushes its buffers when it shuts down, and no client can write meanwhile. So when the service
+ * is about to move, or its node goes into standby or shuts its agent down, `instance.ts` tells the primary to
+ * do that work (PostgreSQL: a checkpoint) while it still accepts writes. The stop is put off until the
+ * primary reports that it is prepared, but for no longer than `preparedWithin`.
  *
- * This only shortens the outage of a switchover. The primary keeps waiting for its in-sync replicas, and one
- * that loses its quorum or ticket is stopped at once, prepared or not. So a mistake here makes a switchover
- * slower, and loses no write.
+ * This only shortens the outage of a switchover. Commits still wait for the in-sync replicas meanwhile, and a
+ * primary that loses its quorum or ticket is stopped at once, prepared or not. So a mistake here makes a
+ * switchover slower, and loses no write.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { type Instant, millis, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
@@ -17,7 +18,10 @@ import type { TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { currentAssignment, reportedBy, setOf } from "./sets.ts"
 
-/** Time limit in ms for the preparation. Half of the margin that a leaving node has on top of its stops. */
+/**
+ * Time limit in ms for the preparation. An agent that shuts down allows 30 s more than its services need to
+ * stop (`departure.ts`), and the preparation may use half of that.
+ */
 export const preparedWithin = millis(15_000)
 
 /**
@@ -36,7 +40,7 @@ export function isAboutToEnd(
   return isMoved || ordered.standby?.includes(owner) === true || view.departing.includes(owner)
 }
 
-/** A preparation that is under way, with the time that it may take. */
+/** The wait for the primary's preparation, with its time limit. Undefined if the stop need not wait. */
 export function preparationOf(
   node: ServiceState,
   service: ServiceConfig,
@@ -47,14 +51,14 @@ export function preparationOf(
     return undefined
   const isRunning = node.view.phases.get(owner)?.get(service.name)?.phase === "running"
   const primary = reportedBy(node.view, service, owner)?.primary
-  // It is not serving, is prepared, or is silent. A silent primary may be dead, and is not waited for.
+  // The primary is not running, has sent no report for this assignment (it may be dead), or is prepared.
   if (!isRunning || primary?.epoch !== epoch || primary.isPrepared === true) return undefined
   return { what: `prepare:${service.name}`, wait: preparedWithin }
 }
 
 /**
- * Whether the primary on this leaving node is still preparing. It stops immediately if no successor is ready
- * to take over.
+ * Whether this node, whose agent is shutting down, puts off the stop of its primary so that it can prepare.
+ * The wait ends at `until` at the latest.
  */
 export function preparesToLeave(
   node: ServiceState,
@@ -76,10 +80,12 @@ export function preparesToLeave(
     !isDeparting(node, service, id)
   // No in-sync node could take over, so there is no switchover to shorten.
   if (!nodes.some(isSuccessor)) return false
-  // The preparation begins only when the members have learnt that this node leaves.
+  // The preparation begins only when the members have learnt that this node leaves, so the stop waits for
+  // that first.
   return !view.departing.includes(self.id) || preparationOf(node, service, record, assignment) !== undefined
 }
 
+/** All preparations that are under way, so that the coordinator can measure how long each has lasted. */
 export function preparations(node: ServiceState): readonly TimedCondition[] {
   return node.config.services.flatMap((service) => {
     const record = node.ordered.services.find((each) => each.service === service.name)

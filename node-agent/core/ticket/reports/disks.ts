@@ -1,10 +1,11 @@
 /**
- * Which members say that their state directory is full or failing (SPEC D8).
+ * Lists the members that report their state directory as full or failing (SPEC D8). On a *full* disk, the
+ * node still stores its state, in reserved space. On a *failing* disk, a write fails or hangs.
  *
  * A vote for a ticket or the assignment of a service takes effect only when every member has stored it, so
- * one bad disk can hold up a whole site. These reports let the status name that node, and let a site see that
- * it should leave its services to another. No right depends on them: the ring waits for the real write,
- * whatever a member has reported. A `view` is a membership.
+ * one failing disk can hold up a whole site. These reports let the status name that node, and let a site see
+ * that it should leave its services to another. A wrong report can cause a needless or a late move, but never
+ * a second owner: the ring waits for the real write, whatever a member has reported.
  */
 
 import type { DiskFault } from "../../../../protocol/frames/health.ts"
@@ -17,6 +18,7 @@ export interface FaultyDisk {
   readonly fault: DiskFault
 }
 
+/** By default this looks at the current membership (`view`), or at this node if there is none. */
 export function faultyDisks(
   node: QuorumState,
   members: readonly NodeId[] = node.view?.members ?? [node.self.id],

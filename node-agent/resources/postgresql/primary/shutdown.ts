@@ -1,14 +1,15 @@
 /**
- * Shuts a primary down cleanly for a switchover (SPEC RS14): clients are disconnected, and the successor
- * receives all WAL. The old primary can then follow it without a rewind.
+ * Shuts a primary down cleanly for a switchover (SPEC RS14). It disconnects the clients, and tries to get all
+ * remaining WAL to the successor, so that the old primary can follow it without a rewind.
  *
  * This is PostgreSQL's fast shutdown, cut short. PostgreSQL would wait for every standby to confirm and for
- * the archiver to finish, while no client can write. This code waits only for the shutdown checkpoint and for
- * the *in-sync* standbys, those that commits wait for, which include the successor. Other standbys and
- * consumers may be slow or stalled, and the successor archives what is left (SPEC PG13).
+ * the archiver to finish, while no client can write. This code waits for the shutdown checkpoint, and for a
+ * limited time for the *in-sync* standbys: those that commits wait for, which include the successor. It does
+ * not wait for other consumers of WAL, and the successor archives what is left (SPEC PG13).
  *
- * No timeout here can lose an acknowledged write, because each in-sync standby had it before it was
- * acknowledged. A standby that is late misses only WAL that no client was promised, such as the checkpoint.
+ * Success therefore does not prove that the successor has all WAL. That loses no acknowledged write, because
+ * each in-sync standby had the write before it was acknowledged. A late or stalled standby misses only WAL
+ * that no client was promised, such as the checkpoint. If it is promoted, the old primary needs a rewind.
  */
 import { readStat } from "../../../host/programs/processes.ts"
 import type { Instance } from "../instance.ts"
@@ -16,18 +17,22 @@ import { signalPid, signalServer } from "../server.ts"
 import { until } from "../until.ts"
 
 /**
- * Time in ms for the standbys to confirm the remaining WAL. A stalled standby must not delay the others.
- * Members of the in-sync set lag by one second at most.
+ * Time in ms for the in-sync standbys to confirm the remaining WAL, so that a stalled one cannot hold up the
+ * switchover. It counts from the start of the shutdown, so a slow checkpoint can use all of it.
  */
 const confirmTimeout = 3_000
 
 /**
- * Time in ms for all other consumers of WAL. The shutdown checkpoint begins only after each logical consumer
- * has confirmed everything, and each physical one has read its backlog (SPEC PG14.2).
+ * Time in ms from the start of the shutdown until all other consumers of WAL are disconnected. They could
+ * hold up the shutdown checkpoint, which begins only after each logical consumer has confirmed everything,
+ * and each physical one has read its backlog (SPEC PG14.2).
  */
 const othersTimeout = 200
 
-/** Succeeds if the server has written its shutdown checkpoint and exited. */
+/**
+ * Succeeds if the server has written its shutdown checkpoint and exited. Only `signal` limits the wait for
+ * the checkpoint. The caller aborts it after the stop timeout.
+ */
 export async function shutDownCleanly(instance: Instance, signal: AbortSignal): Promise<void> {
   const { waitsFor } = instance.settings()
   const senders = await instance.query("SELECT pid, application_name FROM pg_stat_replication")
@@ -38,11 +43,12 @@ export async function shutDownCleanly(instance: Instance, signal: AbortSignal): 
   const timeout = AbortSignal.timeout(confirmTimeout)
   const grace = AbortSignal.timeout(othersTimeout)
   await until(signal, () => {
-    // The server has finished by itself.
+    // The server has exited or crashed. The check at the end tells which.
     if (!instance.isRunning) return true
-    // The shutdown checkpoint is not written yet.
+    // The control file does not show the shutdown checkpoint yet.
     if (!instance.isComplete) {
-      // Repeated, because a walsender whose client does not read blocks again when it reports the signal.
+      // The signal is sent on every poll. A walsender whose client does not read blocks again after the first
+      // one, when it tries to tell the client why it exits.
       if (grace.aborted) for (const [pid] of others) signalPid(instance.data, Number(pid), "SIGTERM")
       return undefined
     }
@@ -52,7 +58,8 @@ export async function shutDownCleanly(instance: Instance, signal: AbortSignal): 
       instance.options.printed(`the last writes were not confirmed in time by ${late.join(" and ")}`)
     return timeout.aborted || late.length === 0 || undefined
   })
-  // The shutdown checkpoint is on disk, so it is safe to terminate the remaining processes.
+  // Either the server is gone already, or its shutdown checkpoint is on disk. So an immediate shutdown of the
+  // remaining walsenders and the archiver causes no crash recovery.
   signalServer(instance.data, "SIGQUIT")
   await until(signal, () => !instance.isRunning || undefined)
   instance.close()
