@@ -1,21 +1,24 @@
 /**
  * Removes a forced quorum that was never completed from the stored state, when the agent starts (SPEC FQ8).
  *
- * Under a force, a site acts on an operator's word that the absent nodes are off, and raises its epochs far
- * above theirs. A force does not survive a restart, and the others may have continued without knowing of it.
- * If this node came back with the forced epochs, its stale decisions would outrank theirs. So the state from
- * before the force was saved (`beforeForce`), and a start puts back:
+ * An operator can tell one node, the *anchor*, that the absent nodes are off. Its site then acts without
+ * their votes, and raises its epochs far above theirs. This *force* is kept in memory only, and the others
+ * may have continued without knowing of it. If this node came back with the decisions that it made at the
+ * forced epochs, they would outrank theirs. So the state from before the force was saved (`beforeForce`), and
+ * a start puts back:
  *
- * - the site's votes for itself (`pledges`) and the epochs of those tickets. Votes for other sites stay,
- *   because those sites may rely on them.
- * - each in-sync set (the replicas that have every acknowledged write) that came from accepting a loss of
- *   data under the force. Such a set began a new *history* of the database. Other sets stay, because a side
- *   that depends on the force promotes no replica without accepting a loss (SPEC FQ10).
+ * - the site's votes for itself (`pledges`) and the epochs of those tickets. No other site counts these
+ *   votes. Votes for other sites stay, because those sites may rely on them.
+ * - each in-sync set (the replicas that have every acknowledged write) that follows from a loss of data that
+ *   an operator accepted under the force. Such a set began a new *history* of the database. Its writes are
+ *   not dropped silently, because the next promotion needs an accepted loss again (`afterUndo`).
  *
- * The forced ticket epochs are remembered as `heard`, which only makes the next claim name a higher one. The
- * quorum epoch stays raised too. So no fencing token is used twice. Writes of an undone history are not
- * dropped silently: no replica is promoted until an operator accepts the loss. The *anchor* is the node that
- * took the operator's command.
+ * Other sets stay. Until a loss is accepted, a side that depends on the force promotes no replica (SPEC
+ * FQ10). So those sets continue the history from before the force, and say which replicas have its writes.
+ *
+ * No fencing token is used twice, because later decisions still get higher epochs. The quorum epoch stays
+ * raised, and the forced ticket epochs are kept as `heard`, which only the next claim has to exceed. Neither
+ * number is a vote or a set. The undo cannot take back what both sides did meanwhile (SPEC FQ11).
  */
 
 import { epoch } from "../../../protocol/units.ts"
@@ -31,13 +34,13 @@ import { announceOverlap } from "./overlap.ts"
 /** The stored state lists this many undone histories. */
 const undoneMax = 64
 
-/** Returns `state` itself if it has no force. The forced epochs then bind nothing, but are not used again. */
+/** The stored state with its force undone. Returns `state` itself if there is no force to undo. */
 export function withoutForce(state: DurableState): DurableState {
   const { beforeForce: before, ...rest } = state
   if (before === undefined) return state
   // `incarnation` counts the agent's starts. If it has risen since the state was saved, an older release has
   // run, which does not undo a force. It has built on the forced state, so going back would lose its
-  // decisions.
+  // decisions. In this one case the forced state stays, and only the saved copy is dropped.
   if (before.incarnation !== state.incarnation) return rest
   // Whether the forced site has voted for itself on this ticket.
   const isSelfVoted = ({ ticket }: { readonly ticket: string }): boolean =>
@@ -59,6 +62,8 @@ export function withoutForce(state: DurableState): DurableState {
   const inSync = state.inSync?.flatMap((set) =>
     forced.includes(set) ? (before.inSync?.find(({ service }) => service === set.service) ?? []) : set,
   )
+  // These histories are listed so that a replica need not keep their data in place if the other side
+  // continues (`../service/replicas/marks.ts`).
   const undone = forced.map(({ service, history }) => ({ service, history }))
   const undoneHistories = [...(state.undoneHistories ?? []), ...undone].slice(-undoneMax)
   return { ...rest, tickets, pledges, inSync, undoneHistories }
@@ -73,8 +78,9 @@ function forcedSets({ beforeForce: before, incarnation, inSync = [] }: DurableSt
 /** Blocks promotions and informs operators and peers. `found` is the stored state before `withoutForce`. */
 export function afterUndo(step: Step, found: DurableState): void {
   const { self, wall } = step.node
-  // A high-water mark is a position that a replica must have reached to be promoted. One of the undone
-  // history therefore stops every promotion, but no primary that is running (SPEC RS36.4).
+  // A high-water mark is a position that a replica must have reached to be promoted. A mark of the undone
+  // history therefore stops every promotion until an operator accepts the loss. It does not stop a primary
+  // that is running (SPEC RS36.4).
   for (const { service, history = 0, floor, nodes } of forcedSets(found))
     learnMark(step, { ...floor, service, history, nodes, time: wall }, self.id)
   const { force } = found.beforeForce ?? {}
@@ -87,7 +93,8 @@ export function afterUndo(step: Step, found: DurableState): void {
   // A node that was said to be off has answered that it was running, so both sides have acted.
   if (isRefuted)
     return announceOverlap(step, { id, site, detail: `${detail}, so ${self.name} stopped its services` })
-  // Only the named nodes can tell whether they acted meanwhile, so they are told the period (`overlap.ts`).
+  // Otherwise only the nodes that were said to be off can tell whether they acted meanwhile. So they are told
+  // when the force began and ended (`overlap.ts`).
   const news = { id, site, from: at, until: wall, hasPromoted: forcedSets(found).length > 0 }
   persist(step, { forceNews: { news, to: off } })
 }

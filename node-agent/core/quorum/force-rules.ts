@@ -1,20 +1,25 @@
 /**
  * How a forced quorum, or the possibility of one elsewhere, changes the votes of a membership (SPEC FQ).
  *
- * An operator can tell one node, the *anchor*, that all absent nodes are off. A membership with the anchor is
- * then *forced*: it acts without their votes. `core/force/` begins and ends that. This file has the rules
- * that other layers ask for.
+ * An operator can tell one node, the *anchor*, that all absent nodes are off. A membership (`view`) with the
+ * anchor is then *forced*: it acts without their votes. `core/force/` begins and ends that. This file has the
+ * rules that other layers ask for.
  *
- * The danger is that the absent nodes boot later and form a second quorum, alone or with the witness. So
- * nodes that have just started (they are *cold*) first give a forced node time to be heard, directly or
- * through the witness. A node that has heard of a force, and cannot show that it ran all along, *yields*: it
- * leaves the witness's vote and the tickets to the forced side. Waiting and yielding only withhold rights.
- * They cannot help if the forced side reaches neither those nodes nor a witness that they need. That risk is
- * the operator's (SPEC FQ11).
+ * The danger is that the absent nodes boot later and form a second quorum, alone or with the witness. Two
+ * rules guard against that, and both only withhold rights:
+ *
+ * - Nodes that have had no quorum since they started (they are *cold*) first wait, so that the forced side
+ *   can be heard, directly or through the witness.
+ * - A node that was off and hears of the force *yields*: it leaves the witness's vote and the tickets to the
+ *   forced side. A node that was in fact running and acting when the force began refutes it instead, and the
+ *   forced side stops (`../force/notices.ts`).
+ *
+ * A second quorum is still possible if the forced side cannot be heard during the wait: it does not reach the
+ * booting nodes, and they either need no witness or use one that it does not reach. That risk is the
+ * operator's (SPEC FQ11).
  *
  * `voiceEpoch` is the stored name of the quorum epoch, which orders the decisions of a site's memberships.
- * `node.forced` is the force that this node obeys, as the anchor or because it has yielded. A `view` is a
- * membership.
+ * `node.forced` is the force that this node obeys, as the anchor or because it has yielded.
  */
 
 import { after, type Epoch, type Instant, millis, type Ticket } from "../../../protocol/units.ts"
@@ -27,9 +32,9 @@ import type { QuorumState } from "./state.ts"
 export const epochLeap = 1024
 
 /**
- * The witness knows nothing of a leap, so a claim names the epoch that the grant must exceed. An epoch below
- * one leap cannot come from a force. One far beyond any leap came from a faulty witness, and is not passed
- * on.
+ * A force raises the quorum epoch without the witness, so a claim names the epoch that the grant must exceed.
+ * An epoch below `epochLeap` cannot come from a force. One in the billions is taken to come from a faulty
+ * witness, because it would take millions of forces. The claim names neither.
  */
 export function epochToExceed({ ordered: { voiceEpoch } }: QuorumState): { readonly above?: Epoch } {
   return voiceEpoch >= epochLeap && voiceEpoch < 2 ** 31 ? { above: voiceEpoch } : {}
@@ -40,8 +45,9 @@ export function isForced({ view }: Pick<QuorumState, "view">): boolean {
 }
 
 /**
- * Whether decisions take effect without being stored at the witness or other sites first. That ends as soon
- * as the end of the force is ordered, so that no decision slips in behind the last check (`force/end.ts`).
+ * Whether decisions take effect without being stored at the witness or other sites first. The coordinator
+ * orders the end of the force (`unforce`) once earlier decisions are stored there (`../force/end.ts`). This
+ * is false from that moment, and not only from the delivery, so that no unstored decision follows that check.
  */
 export function decidesAlone({ view }: QuorumState): boolean {
   return view?.isForced === true && !view.underWay.has("unforce")
@@ -53,7 +59,7 @@ export function yieldsTicket({ forced, self, config }: QuorumState, ticket: Tick
   return config.tickets.some(({ name, sites }) => name === ticket && sites.includes(forced.force.site))
 }
 
-/** Time between the posts of a forced membership that gets no answer. */
+/** Time between the posts (requests to the witness) of a forced membership that gets no answer. */
 export const forcedPostInterval = millis(800)
 
 /** Time in which a forced membership gets a post to a witness that has come back. */
@@ -63,8 +69,9 @@ const forcedPostWait = millis(forcedPostInterval + 500)
 export const coldWait = millis(1_500)
 
 /**
- * Before this instant, a membership that lacks a node of its site does not act. `runningSince` is the
- * earliest start of an agent that this node has shared a membership with, or its own.
+ * Before this instant, a membership that lacks a node of its site does not act. `runningSince` is when this
+ * agent started, or when a fellow member did if that was earlier, because that member has listened for
+ * longer.
  */
 export function coldUntil({ runningSince }: QuorumState): Instant {
   return after(runningSince, coldWait)
@@ -80,17 +87,18 @@ export function coldClaimsFrom({ witness }: QuorumState): Instant | undefined {
 
 /** Whether a cold membership has to do without the witness's vote for now (SPEC FQ6.2). */
 export function mayBeForcedElsewhere(node: QuorumState, now: Instant): boolean {
-  // This node obeys a force already, so there is nothing to wait for. Without the anchor it has no quorum at
-  // the forced site, and at another site it leaves that site the tickets.
+  // The wait only serves to learn of a force, and this node obeys one already. Other rules then hold it back:
+  // at the forced site it has no quorum without the anchor, and at another site `yieldsTicket` applies.
   if (node.forced !== undefined) return false
   const from = coldClaimsFrom(node)
   return from === undefined || now < from
 }
 
 /**
- * The membership is too small for quorum without the witness, and no member has had quorum since its agent
- * started, so the agreed state (`ordered`) still has ring number 0. A whole site that needs the witness only
- * after a loss of stored state (`asksWitness`) has no absent node to wait for.
+ * Whether the membership is cold and too small for quorum without the witness. The agreed state (`ordered`)
+ * has ring number 0 as long as no member has had quorum since its agent started. A whole site that needs the
+ * witness only after a loss of stored state (`asksWitness`) is excepted, because it has no absent node to
+ * wait for.
  */
 export function isColdHalf({ view, ordered }: QuorumState): boolean {
   return view?.standing.kind === "needs-witness" && !view.asksWitness && ordered.number.ring === 0

@@ -4,18 +4,19 @@
  *
  * The *memo* is a checkpoint of the site's decisions at the witness. It informs a membership (`view`) that
  * gets the witness's vote and shares no node with the previous holder. Memos are *sealed* (encrypted and
- * authenticated) with the ring key, so that the witness can neither read nor forge them. That raises two
- * questions:
+ * authenticated) with the ring key, so that the witness can neither read nor forge their content. The witness
+ * is still trusted to return the latest memo (SPEC I8.1). Sealing raises two questions:
  *
  * - Older agents read only clear memos. So a node keeps a list of peers that may be older, and uses clear
  *   memos until it is empty. Only an authenticated datagram from a peer adds to the list at run time, so the
  *   witness cannot talk a node into clear memos.
  * - A memo may not open, for example after a key rotation. Ignoring it could lose decisions, and always
  *   refusing it would block the site. So after each change of keys or versions, a node stores its *floor*:
- *   the first quorate view with a majority of its own in which no member has lost its stored state. That view
- *   shares a node with every earlier quorate one, so it knows all that an earlier memo could tell. So an
- *   unreadable memo from before the floor is ignored. If a later memo does not open, the witness's vote is
- *   not used.
+ *   the first quorate view with a majority of its own in which no member has lost its stored state. The nodes
+ *   outside such a view have too few votes even with the witness's (SPEC V6). So the floor shares a node with
+ *   every earlier view that had quorum by votes, and knows all that an earlier memo could tell. An unreadable
+ *   memo from before the floor is therefore ignored. If a later memo does not open, the witness's vote is not
+ *   used.
  */
 import type { NodeId } from "../../../protocol/units.ts"
 import { sealsAtWitness } from "../../../protocol/version.ts"
@@ -80,23 +81,25 @@ function mayBeOlder({ config, self, sessions }: QuorumState, view: View, id: Nod
 }
 
 /**
- * Whether the site's memo did not open, and may hold decisions that this node lacks. `origin` is the clear
- * label that names its writer. The witness could falsify that label, but gains nothing by it. A memo that
- * seems obsolete is like an empty one, and a memo that seems recent is like a withheld vote. The witness can
- * cause both anyway, and is trusted not to.
+ * Whether the site's memo did not open, and may hold decisions that this node lacks. `origin` is the memo's
+ * unencrypted label, which names its writer. A witness that falsified the label would gain no new power.
+ * Making a memo seem obsolete has the effect of returning an empty one, and making it seem recent has the
+ * effect of withholding the vote. The witness can do both without touching the label.
  */
 export function isMemoMissing(node: QuorumState, { version, unopened: origin }: Memo): boolean {
   // It did open, or this node has read or written this version.
   if (origin === undefined || version === node.memoVersion) return false
   const { floor } = node.durable.state.sealing ?? {}
-  // A clear memo is from before the switch to sealing, and each switch stores a floor. This assumes that
-  // agents are downgraded, and join a mixed cluster, only while all nodes are online (SPEC N5.4).
+  // A clear memo is from before the switch to sealing. The last older agent leaves the list only together
+  // with a new floor (`trackSealing`), which covers that memo. A node with new or lost state may have no
+  // floor yet, and then cannot do without the memo. This assumes that agents are downgraded, and join a mixed
+  // cluster, only while all nodes are online (SPEC N5.4).
   if (origin === "clear") return floor === undefined
   // This run of the agent wrote it, and so knows its content.
   if (origin.node === node.self.id && origin.incarnation === node.incarnation) return false
   // Nothing shows that it is obsolete.
   if (floor === undefined) return true
-  // It was written no later than the floor.
+  // The writer's ring sequence is not above the floor's, so the memo was written no later than the floor.
   if (origin.ring <= floor.ring) return false
   // A memo with a higher ring sequence may still be older, because sequences start again at a site that was
   // rebuilt. It is older if its writer had started fewer times (`incarnation`) than in the floor, or is not

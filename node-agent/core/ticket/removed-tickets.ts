@@ -5,8 +5,13 @@
  * A ticket is the right of one site to run some services, as in Booth. Each new holder has a higher epoch,
  * like a Raft term, and services use that epoch as their fencing token. If a ticket of the same name came
  * back and began at zero, its services would look older than their predecessors. So a node keeps the ticket's
- * entry on disk with an epoch above all that it knows, and heartbeats pass these entries to the other sites.
- * Epochs are only ever raised here, and skipping some is harmless.
+ * entry on disk with an epoch above all that it knows. Its site may have missed the last holder's epoch, so
+ * heartbeats pass these entries between the sites, and each keeps the highest. Epochs are only ever raised
+ * here, and skipping some is harmless.
+ *
+ * Destroyed sites can pass nothing on. A remaining site that never learned their last epochs may therefore
+ * continue at a lower one (SPEC LC21.3). This file does not prevent two holders. That is done by the checks
+ * before a ticket is added or a site is declared destroyed (SPEC LC18.2, LC21).
  */
 
 import { type Epoch, epoch, type Ticket } from "../../../protocol/units.ts"
@@ -22,14 +27,19 @@ export function removeTicket(step: TicketsStep, state: TicketState): void {
 }
 
 /**
- * An operator has declared all other sites of the ticket destroyed. Services start at an epoch above theirs.
+ * An operator has declared all other sites of the ticket destroyed. No more votes will raise its epoch, so
+ * services here start at one above the highest that this node knows.
  */
 export function continueAlone(step: TicketsStep, state: TicketState): void {
   const knownEpoch = storeHigherEpoch(step, state)
   updateTicket(step.node, state.ticket, () => ({ knownEpoch }))
 }
 
-/** Stores an epoch above all that are known of the ticket, if it had any, and returns it. */
+/**
+ * Stores an epoch above all that this node knows of the ticket, and returns it. `knownEpoch` is the highest
+ * that its site has voted for, and `heardEpoch` the highest that it has heard of. If both are zero, no holder
+ * is known that would have to be outranked, and the epoch stays zero.
+ */
 function storeHigherEpoch(step: TicketsStep, state: TicketState): Epoch {
   const { ticket } = state
   const highest = maxEpoch(state.knownEpoch, state.heardEpoch)

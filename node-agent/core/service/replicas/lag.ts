@@ -5,15 +5,15 @@
  * counting as *confirming* when it exceeds one of two limits:
  *
  * - `standstill` (`patience_ms`): it has made no progress for that long, although writes are outstanding.
- * - `lag` (`max_lag_ms`): it has not confirmed what the primary had that long ago. This is the longer limit,
- *   so that a replica that is busy with a bulk load stays in sync.
+ * - `lag` (`max_lag_ms`): it has not confirmed what the primary had that long ago. For a connected replica in
+ *   the set this is normally the longer limit, so that it stays in sync while it is busy with a bulk load.
  *
  * Lag is a time, not a number of bytes: the age of the oldest sample of the primary's offset that the replica
  * has not confirmed.
  *
  * This is only policy. The coordinator changes the set on this advice (`join-and-leave.ts`), and the primary
- * keeps waiting for a node until the set without it is delivered. A wrong verdict delays commits or costs
- * redundancy, but loses no acknowledged write.
+ * keeps waiting for a node until the members have agreed on a set without it. A wrong verdict delays commits
+ * or costs redundancy, but loses no acknowledged write.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { defaults, wanPatience } from "../../../../protocol/configuration/profiles.ts"
@@ -49,6 +49,8 @@ export function lagAfter(
   { id, offset, reached = -1, now }: Observation,
 ): Lag {
   const before = node.replicas.get(service.name)?.lags.get(id)
+  // A `detached` node is listed in the set but does not replicate, and commits do not wait for it (SPEC
+  // RS40).
   const isAwaited = waits.nodes.includes(id) && !waits.detached.includes(id)
   const highest = Math.max(reached, before?.highest ?? -1)
   const movedAt = highest === before?.highest ? before.movedAt : now
@@ -61,13 +63,16 @@ export function lagAfter(
   if (samples.length === 0 || age(samples.at(-1)) >= limits.lag / samplesMax)
     samples.push({ offset, at: now })
   const lag = age(samples[0])
+  // A standstill counts only for as long as something is unconfirmed, so an idle replica does not fail.
   const isInTime = lag <= limits.lag && Math.min(lag, elapsed(movedAt, now)) <= limits.standstill
 
   const firstOffset = before?.firstOffset ?? offset
   const isOpen = node.activations.get(service.name)?.phase === "running"
-  // The replica's own node says that its data needs a rewind or copy, which the primary cannot see.
+  // The replica's own node says that its data needs a rewind or copy, which the primary cannot see. That
+  // counts only once the service is running here (`isOpen`).
   const isUnusable = isOpen && promotabilityOf(node, service, id, waits.epoch) === "unusable"
-  // A replica outside the set must first reach the oldest sample. Until then its lag is unknown.
+  // A replica that commits do not wait for must also reach the offset that the primary had when the measuring
+  // began (`firstOffset`). Until then it may be further behind than the samples show.
   const isConfirming = isInTime && !isUnusable && (isAwaited || highest >= firstOffset)
   const hasFailed = isAwaited && before?.isConfirming === true && !isConfirming
   const failures = [...(before?.failures ?? []), ...(hasFailed ? [now] : [])]
@@ -89,10 +94,11 @@ function limitsOf(
 ): { readonly standstill: number; readonly lag: number } {
   const site = siteOf(node, id) ?? node.self.site
   const isLocal = site === node.self.site
-  // The ring has already found the node dead, so there is little to wait for.
+  // The ring has already excluded the node, so there is little to wait for.
   if (isLocal && node.view?.members.includes(id) !== true)
     return { standstill: absentReplicaTimeout, lag: absentReplicaTimeout }
   const patience = service.patience ?? defaults.patience
+  // The node is at another site, which is heard and does not report it as a member.
   const isGone = !isLocal && isHeard(node, site) && !isPresentElsewhere(node, id)
   // The generous limits are only for a connected replica that is in sync. One that is to join must be close.
   if (!isSynchronous || isGone) return { standstill: patience, lag: patience }

@@ -67,20 +67,27 @@ export function holderHeard({ sites }: TicketsState, { ticket }: TicketState): S
 }
 
 /**
- * Whether no other site seems to hold the ticket. The witness names the last holder until another site
- * claims, and a site without the data never does. So only renewals show that a silent holder is alive.
- * Members that do not talk to the witness see them on the token.
+ * Whether no other site seems to hold the ticket. The holder that the witness names is no evidence, because
+ * the name stays until another site claims the ticket. That may never happen, as when the other sites lack
+ * the service's data. So only renewals at the witness show that a silent holder is alive. Members that do not
+ * talk to the witness learn of them from the ring's token.
  */
 function isVacant(node: TicketsState, state: TicketState, now: Instant): boolean {
   const { mandateTtl, voiceTtl, wanSilent } = node.config.timings
   if (holderHeard(node, state) !== undefined) return false
-  // A holder that was cut off needs this long to turn to the witness for its vote, and this site to see that.
+  // Another holder was seen recently (`otherSeen`). If it was cut off, it needs this long to turn to the
+  // witness for its vote, and this site to see that.
   if (state.otherSeen !== undefined && elapsed(state.otherSeen, now) < mandateTtl + wanSilent) return false
   const watch = node.witness.watches.get(ticketLease(state.ticket))
+  // The ticket is vacant if this node knows of no lease at the witness, or has seen no renewal for a whole
+  // TTL.
   return watch === undefined || elapsed(watch.since, now) > (watch.lease?.ttl ?? voiceTtl)
 }
 
-/** Whether a site that is not heard may still renew the service's ticket at the witness. */
+/**
+ * Whether a site that is not heard may still renew the service's ticket at the witness. This only selects the
+ * reason that the status shows for a service that does not start here.
+ */
 export function mayBeHeldElsewhere(node: TicketsState, service: ServiceName, now: Instant): boolean {
   const ticket = node.config.services.find(({ name }) => name === service)?.ticket
   const state = ticket && node.tickets.get(ticket)

@@ -6,8 +6,11 @@
  * the last complete record. So a mark must be the end of a record too: one inside a record, or after a page
  * header, would make intact data look rolled back. A mark that is too low merely detects less.
  *
- * The flush LSN is the end of a record, unless whole pages were flushed. In that case the insert LSN is used.
- * It may be ahead of the disk, which is safe because the cluster waits until all those nodes have reached it.
+ * PostgreSQL flushes either up to the end of a record or up to the end of a page. So a flush LSN in the
+ * middle of a page is the end of a record, and is used. One at a page boundary may be inside a record, so the
+ * insert LSN is used instead. That LSN advances by whole records, and so always follows the end of one. It
+ * may be ahead of the disk, which is safe because it becomes a mark only once all those nodes have flushed
+ * it.
  */
 import { headerBytesAt } from "../standby/records.ts"
 import { pageBytes } from "../standby/wal.ts"
@@ -18,12 +21,15 @@ interface WalEnds {
   readonly segmentBytes: number
 }
 
-/** The end of a record, because a position does not include a record that is only partly on disk. */
+/** The LSN that may become a mark. It is always the end of a record. */
 export function markableOf({ flushed, inserted, segmentBytes }: WalEnds): number {
+  // If a record ends exactly with its page, the insert LSN points behind the header of the next page. This
+  // moves such an LSN back to the page boundary, where the record ended.
   const withoutHeader = (lsn: number): number => {
     const page = lsn - (lsn % pageBytes)
     return lsn - page <= headerBytesAt(page, segmentBytes) ? page : lsn
   }
-  // A flush ends with a record or with a page. An idle server may not flush its last records for a while.
+  // Waiting for a flush LSN in the middle of a page would not do, because an idle server may not flush its
+  // last records for a while.
   return withoutHeader(flushed) % pageBytes === 0 ? withoutHeader(inserted) : flushed
 }
