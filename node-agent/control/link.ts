@@ -84,7 +84,7 @@ export class ControlLink {
   #process: ControlProcess | undefined
   /** Whether the current control process has reported the state of the services. */
   #connected = false
-  /** Whether the current control process has answered a ping. */
+  /** Whether the current control process has connected or answered a ping. */
   #hasAnswered = false
   #ending: (() => void) | undefined
   #startedAt = instant(0)
@@ -270,7 +270,12 @@ export class ControlLink {
   }
 
   #eventReceived(event: ControlEvent): void {
-    if (event.kind === "control-connected") this.#connected = true
+    if (event.kind === "control-connected") {
+      this.#connected = true
+      // Its start is over, so `pingTimeout` applies from now on, also to a ping that is already waiting.
+      this.#hasAnswered = true
+      this.#pinged &&= { ...this.#pinged, at: this.#options.now() }
+    }
     this.#unanswered.delete(questionOf(event))
     this.#options.event(event)
   }

@@ -86,6 +86,19 @@ describe("the link to the control process", () => {
     expect(child().killed).toBe(true)
   })
 
+  it("kills a control process that hangs between its connection and its first answer after the usual time", () => {
+    const { link, child, clock } = linked()
+    clock.advance(1_500)
+    link.supervise(clock.now())
+    clock.advance(2 * pingTimeout)
+    child().say({ kind: "event", event: { kind: "control-connected", found: [] } })
+    link.supervise(clock.now())
+    expect(child().killed).toBe(false)
+    clock.advance(pingTimeout + 1)
+    link.supervise(clock.now())
+    expect(child().killed).toBe(true)
+  })
+
   it("lets each open request fail once when the control process exits", () => {
     const { link, child, events } = linked()
     child().say({ kind: "event", event: { kind: "control-connected", found: [] } })
