@@ -8,18 +8,20 @@
  * Other sites are not on this ring. One site at a time holds the *ticket*, the right to run the service, as
  * in Booth. Only that site decides sets, and the others store copies, which may lag.
  *
- * No acknowledged write is lost because of one rule: no write is acknowledged without a node that anyone
- * could still promote. Each kind of change keeps that rule:
+ * No acknowledged write is lost because of one rule: a write is acknowledged only when every node that any
+ * site could still promote has it. Each kind of change keeps that rule:
  *
- * - While a primary runs, it waits for a node before the set includes it, and until the set without it has
- *   been delivered (`join-and-leave.ts`).
- * - A new primary is assigned together with its set, and waits for those nodes from its first write on.
+ * - A running primary starts to wait for a node before the set includes it. It stops waiting only after the
+ *   set without that node has been delivered (`join-and-leave.ts`).
+ * - A new primary comes from the last set, and is assigned together with a new one. It acknowledges nothing
+ *   until all nodes of the new set have its first write, and with that all earlier ones.
  * - Another site could win the ticket with an older set, so its nodes leave in two steps. A set first lists
  *   them as `leaving`, and the primary still waits for them. The next set drops them, once a majority of the
  *   ticket's *voters* (its sites and the witness) has stored the first. A new holder asks enough voters to
  *   overlap that majority, so it learns that those nodes must not be promoted (`set-reports.ts`).
  * - A service's first sets, and those of older agents, name no `voters`, and nodes leave them in one step. A
- *   new holder then promotes nothing until each site that may have made a later set has reported its last.
+ *   new holder then promotes nothing until it has the last set of the site that made the newest known one. If
+ *   there was a ticket epoch (a term of holding it) in between, it needs those of all other sites.
  *
  * The first set of a service has no predecessor to rely on (`candidates.ts`). After that, only an operator
  * can give up the guarantee, in two ways. `service accept-loss` reduces the set to a node of the operator's
@@ -34,7 +36,8 @@
  *   at all while there is one (`instance.ts`), so they miss none. They occur only with `alone = "wait"`, the
  *   setting that blocks writes anyway while too few replicas are in sync.
  * - `floor` is a position (a primary's epoch and an offset) that all its nodes have reached.
- * - `history` rises when the data may go back on purpose (`marks.ts`).
+ * - `history` numbers the lines of the data's descent. It rises when the data may go back on purpose, as
+ *   after an accepted loss, so that positions recorded before then no longer bar a promotion (`marks.ts`).
  * - `forks` says where the last primaries were promoted (`data-checks.ts`).
  * - `epoch` identifies the primary's assignment. `voters` names the ticket's voters when the set was made.
  *
@@ -94,9 +97,9 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
     if (underWay !== undefined) return [underWay]
     const set = setOf(node, service)
     // Another site has ordered a newer set, and all members here store it as it is. That needs no ticket,
-    // because it decides nothing new. But a site that is new or has lost its state first waits until a ticket
-    // holder is certain which set is the newest (`mayStore`). If it stored a stale one, it would tell the
-    // next holder that no newer set exists (SPEC RS26.2).
+    // because it decides nothing new. But a site that is new or has lost its state could store a stale set,
+    // and then tell the next holder that no newer one exists. So it first waits until some holder has heard
+    // from enough voters to know the newest set (`mayStore`, SPEC RS26.2).
     const newest = newestSet(node, service)
     if (newest !== undefined && newest !== set) return mayStore(node, service, newest) ? [newest] : []
     const assignment = currentAssignment(record, view)
@@ -112,7 +115,8 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
       const { leaving: _, ...rest } = set
       return [{ ...rest, number: numberAfter(node, situation, set) }]
     }
-    // Without a primary, only an accepted loss leads to a new set here. With one, nodes may join or leave.
+    // Without a primary, only an accepted loss leads to a new set here. With one, nodes may join or leave an
+    // existing set. The first set is never made for a running primary: it comes with an assignment.
     const next =
       assignment === undefined
         ? afterLoss(record, set)
@@ -174,7 +178,8 @@ function holdsTicketOf(
   now: Instant,
 ): boolean {
   const ticket = node.tickets.get(service.ticket)
-  // No other site can run the service.
+  // No other site can run the service. Every configured ticket has a record, so a missing record also means a
+  // ticket that needs no votes.
   if (ticket === undefined || !needsTicket(node, service.ticket)) return true
   // A primary's epoch begins with the ticket epoch under which it was assigned. If that is not the current
   // one, another site may have held the ticket in between. Without a primary, it is enough that the site
@@ -219,7 +224,8 @@ export function timedConditionsOfReplicas(node: ServiceState): readonly TimedCon
 
 /**
  * The set that comes with an assignment: the new primary, and the nodes that can follow it (SPEC RS8). The
- * caller has checked that `primary` may be promoted (`candidates.ts`).
+ * caller has checked that this site may run the service, and that `primary` may be promoted
+ * (`candidates.ts`).
  */
 export function setForAssignment(
   node: ServiceState,
@@ -235,10 +241,12 @@ export function setForAssignment(
   const set = setOf(node, service)
   // In a failover, other sites report no positions, so it is unknown whether their in-sync nodes can follow.
   // With `other_sites`, the setting that makes writes wait for other sites, those that are up stay in the
-  // set, so that a failed promotion does not evict the only other good copy. That is safe, because the new
-  // primary waits for them. One that cannot follow leaves later, like any stalled replica (SPEC RS24.4).
+  // set, so that a failed promotion does not evict the only other good copy. They have every acknowledged
+  // write, but may lack some that were in flight. That is safe, because the new primary does not count as
+  // running until they have caught up or left the set, as any stalled replica does (SPEC RS9, RS24.4).
   const isPresent = (id: NodeId) => isPresentElsewhere(node, id)
   // A lapsed set may describe other data (`set-scope.ts`), so none of its nodes or positions carry over.
+  // `followersOf` returns no node in that case either, so the primary is alone in the new set.
   const valid = hasLapsed(node, service, set) ? undefined : set
   const far = service.otherSites === undefined ? [] : (valid?.nodes.filter(isPresent) ?? [])
   const following = [primary, ...followersOf(node, situation, primary), ...far]
@@ -269,10 +277,11 @@ export function setForAssignment(
 
 /**
  * Keeps the last primary in the set as detached, if writes would be blocked without it anyway. It can then
- * still be promoted if the new primary fails too. That is safe if the new primary's data has the last
- * primary's epoch. Everything that clients can read there then came from the last primary, and no further
- * write is acknowledged while it is detached. Any other absent node may lack writes that were in flight,
- * which the promotion makes readable (SPEC RS40.2, RS40.3).
+ * still be promoted if the new primary fails too. Unlike the other nodes of the set, a detached node does not
+ * catch up, so it must already have all that clients can read on the new primary. That includes writes which
+ * were in flight and never acknowledged, and which any other absent node may lack. The last primary has them
+ * if the new primary's data has its epoch, because they all came from it. No further write is acknowledged
+ * while it is detached (SPEC RS40.2, RS40.3).
  */
 function detachedPredecessor(
   node: ServiceState,
@@ -282,7 +291,8 @@ function detachedPredecessor(
   following: readonly NodeId[],
 ): readonly NodeId[] | undefined {
   const { service } = situation
-  // There is no other predecessor, or its epoch is unknown. Sets have one only with `alone = "wait"`.
+  // There is no other predecessor, or its epoch is unknown. A set records the epoch only with `alone =
+  // "wait"`.
   if (last === undefined || last === primary || epoch === undefined) return undefined
   // Without the last primary, too few replicas would be in sync for any write to be acknowledged.
   const isNeeded = missingReplicas(service, { nodes: following.filter((id) => id !== last) }) > 0
@@ -298,7 +308,8 @@ function detachedPredecessor(
 
 /**
  * The number of the next set: `[ticket epoch.]quorum epoch.ring sequence.counter`. It is higher than every
- * number that a quorate membership has used before (SPEC RS5). `voice` is the stored name of the quorum.
+ * number that a quorate membership has used before (SPEC RS5). The quorum epoch orders the memberships of a
+ * site. `voiceEpoch` is its last ordered value, and `voice` is the witness's vote for this view.
  */
 function numberAfter(
   node: ServiceState,
@@ -320,7 +331,8 @@ function numberAfter(
 export function orderSets(step: ServiceStep, sets: readonly InSyncSet[]): void {
   // A member that is too old to store sets could not pass one on to a later membership (SPEC RS22). The last
   // set then stays in force, and the primary keeps waiting for its nodes. That can block writes, but loses
-  // none. The change is proposed again once that member is upgraded or gone.
+  // none. The change is proposed again once that member is upgraded or gone. Meanwhile no member reports its
+  // position (`instance.ts`), and without positions no new primary is chosen, with a set of its own.
   if (sets.length === 0 || ringVersion(step.node) < keepsInSyncSets) return
   for (const set of sets) {
     // `beginAct` marks the order as pending, and returns false if a set of this service already is.
