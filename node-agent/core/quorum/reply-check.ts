@@ -24,15 +24,23 @@ export const implausible = "implausible"
 
 /**
  * Any epoch up to this one is accepted, because a node may have missed any number of grants. It allows for
- * one grant each second for 136 years.
+ * one grant each second for 136 years, so only a faulty witness brings an epoch near it.
+ *
+ * For a site's quorum lease, this is a fixed limit. That locks out no replacement witness, because the
+ * witness counts these epochs itself, and a node never asks it to exceed one of 2^31 or more
+ * (`force-rules.ts`).
  */
 const epochUnseenMax = 2 ** 32
 
 /**
- * Above `epochUnseenMax`, a ticket's epoch may exceed the highest known one by this much. A fixed limit would
- * not do: a faulty witness could show an epoch at the limit, sites would claim the next one, and every
- * correct reply would then be rejected, even from a replacement witness. At 1,000 replies a second, steps of
- * this size take 69 years to reach the highest epoch that a reply may have (`counterMax`).
+ * Above `epochUnseenMax`, a ticket's epoch may exceed the highest known one by this much. The sites choose a
+ * ticket's epochs, so a fixed limit would not do: a faulty witness could show an epoch at the limit, sites
+ * would claim the next one, and every correct reply would then be rejected, even from a replacement witness.
+ * At 1,000 replies a second, steps of this size take 69 years to reach the highest epoch that a reply may
+ * have (`counterMax`).
+ *
+ * A node that is further behind in this range rejects all replies until it learns the epoch from a member of
+ * its own site or from another site. That can cost availability, but gives no one a vote.
  */
 export const epochStepMax = 64
 
@@ -50,7 +58,8 @@ export function usablePart(
   const isInRange = ({ name, epoch }: Pick<LeaseSummary, "name" | "epoch">): boolean =>
     epoch <= Math.max(epochUnseenMax, (known.get(name) ?? 0) + epochStepMax)
   const isPlausible =
-    // The ring's token carries the first eight digits of the witness's id as a number.
+    // Nodes pass the first eight characters of the witness's id to each other as a hexadecimal number, in the
+    // token that circulates among a site's members (as in Corosync's Totem).
     /^[0-9a-f]{8}/.test(reply.witness) &&
     // No epoch can be released before it was granted.
     leases.every((lease) => isInRange(lease) && lease.releasedEpoch <= lease.epoch) &&

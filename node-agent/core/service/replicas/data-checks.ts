@@ -11,15 +11,18 @@
  * - The highest *high-water mark*: a position that the primary and all nodes that it waited for had on disk.
  *   The primary announces one about once a second (`marks.ts`).
  *
- * A node that joins the set catches up first. So the intact data of an in-sync node passes, and data that
- * fails is not promoted. Data of a later epoch passes any bound of an earlier one, because the promotion of
- * that epoch's primary had its own checks. The check only ever excludes nodes, and admits none from outside
- * the set. It misses a rollback that loses nothing but writes after the last known mark.
+ * A node catches up before it joins the set, so the intact data of an in-sync node reaches both bounds. Data
+ * that misses one is not promoted. Passing is never enough, because `candidates.ts` also requires the node to
+ * be in the set. Data of a later epoch is above any bound of an earlier one, because the promotion of that
+ * epoch's primary had its own checks. Whatever its epoch, data misses a bound if both have an *identity*
+ * (PostgreSQL: the system identifier) and the two differ. The check cannot see a rollback that loses only
+ * writes after the last known mark, or another database whose identity cannot be compared.
  *
- * A set also lists *forks*: the positions at which the last primaries were promoted. If a replica has data of
- * an older epoch beyond the point where the next primary took over, the current primary lacks that data.
- * `inspection.ts` uses the forks to protect it. Omitting a fork destroys no data: without one, the replica's
- * whole copy is set aside before it is replaced (SPEC RS38.1).
+ * A set also lists *forks*: the positions at which the last primaries were promoted. They play no part in a
+ * promotion. If a replica's data and a mark both lie beyond the fork of their epoch, the current primary
+ * lacks acknowledged writes, and `inspection.ts` leaves that data in place for an operator. Omitting a fork
+ * is safe: the replica's whole copy is then set aside before it is replaced (SPEC RS38.1). A fork that is too
+ * high could hide missing writes, so only the position that a primary measured at its promotion is listed.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
@@ -39,14 +42,16 @@ export function flawOf(node: ServiceState, service: ServiceConfig, position: Pos
   const mark = highestMark(node, service)
   // `history` is a number that rises when the data may go back on purpose, as when an operator accepts a
   // loss. `highestMark` leaves out marks of earlier histories. A mark of a later history than the set's shows
-  // that the set itself is out of date, so no position passes.
+  // that the set itself is out of date, so no position passes. A set made before release 0.4.0 has no history
+  // to compare. `highestMark` then decides by epoch whether the mark applies, and the data must still reach
+  // it.
   const missesMark =
     mark !== undefined && (!reaches(position, mark) || mark.history > (history ?? mark.history))
   if (!missesMark && reaches(position, floor)) return undefined
   if (isEmpty(position)) return { code: "no-data" }
   // Below the floor.
   if (!missesMark) return { code: "data-lost" }
-  // The identity differs (PostgreSQL: the system identifier), so the offsets cannot be compared.
+  // The mark is compared with itself under the data's identity, so only a different identity can fail.
   if (!reaches({ ...mark, identity: position.identity }, mark)) return { code: "other-database" }
   return {
     code: "rolled-back",
@@ -59,7 +64,8 @@ export function flawOf(node: ServiceState, service: ServiceConfig, position: Pos
 /**
  * The position that the data must reach when it is measured again just before its promotion, because it may
  * have been exchanged since the choice (SPEC RS37.3). That is the higher of the mark and the floor. `chosen`
- * is the position that the node reported as a candidate. Undefined if no second check is made.
+ * is the position that the node reported as a candidate. If it is unknown, the node is not taken to be
+ * creating the database. The result is undefined if no second check is made.
  */
 export function neededToPromote(
   node: ServiceState,
@@ -70,8 +76,9 @@ export function neededToPromote(
   const mark = highestMark(node, service)
   if (mark !== undefined && comparePositions(mark, floor) >= 0)
     return { epoch: mark.epoch, offset: mark.offset, identity: mark.identity }
-  // No mark is known, and the set names no data directories (`data`) that could have been exchanged or
-  // emptied. The check against the floor at the time of the choice is then the only one.
+  // No mark is known, and the set names no data directories (`data`), so the check against the floor at the
+  // time of the choice is the only one. Either the service declares no directory, or a release before 0.3.0
+  // made the set. The second case is a limit: data that is exchanged after the choice goes unnoticed.
   if (mark === undefined && data === undefined) return undefined
   if (!isEmpty(floor)) return floor
   // There is no lower bound yet. Unless the node was chosen to create the database, it must have some data.
@@ -103,9 +110,10 @@ export function forksAfter(
 }
 
 /**
- * The position up to which the current primary has the data of `epoch` and earlier epochs. If no later
- * primary took over data of `epoch` itself, that is the fork of an earlier epoch. Undefined if the list does
- * not reach back that far.
+ * The position beyond which the current primary lacks the data of `epoch`. Usually that is where the next
+ * primary took over from that epoch. If the next primary was promoted from older data, the current one has
+ * nothing of `epoch`. The result is then the last fork of an earlier epoch, and all data of `epoch` lies
+ * beyond it. Undefined if the list does not reach back that far.
  */
 export function forkOf({ forks }: InSyncSet, epoch: string): Position | undefined {
   const fork = forks?.findLast(([each]) => compareActivations(each, epoch) <= 0)

@@ -7,13 +7,18 @@
  *
  * A lapsed set is not enough to promote a node. `candidates.ts` then waits until all nodes of the service
  * have reported their *positions*: the epoch of the last primary that wrote their data, and an offset. So the
- * data of an absent node is never passed over. This file does not notice data that is replaced within the
- * same directory. `data-checks.ts` looks for that by comparing positions.
+ * data of an absent node is never passed over. It chooses by those positions, and under a final set it
+ * protects the data of the last primary.
  *
  * A lapsed set is not deleted, because a node that was down would bring an older one back, and that would
  * look valid. Instead each set carries a digest of its directories (`data`), so every node that has it comes
  * to the same conclusion. A set has no digest if the service declares no directory or a release before 0.3.0
  * made the set. Such a set lapses only by being final.
+ *
+ * The digest compares only paths. It misses data that is replaced within the same directory, a change of
+ * directories that is undone before the next set is made, and two paths with the same 32-bit digest. The set
+ * then counts as valid, and the remaining guard is that of every failover: `data-checks.ts` refuses a node
+ * whose position is below one that the set's nodes are known to have reached.
  *
  * A set's `floor` is a position that all its nodes have reached. It is empty until the first primary takes
  * writes, and after an operator has accepted a loss of data.
@@ -53,7 +58,11 @@ export function isEmpty({ epoch, offset }: Position): boolean {
 /**
  * Whether the set's floor is empty, so that a node without data reaches it. Promoting that node would create
  * a database, so `candidates.ts` first requires all nodes to report that they are empty too, unless an
- * operator has chosen the node. A set without a digest is exempt, and any of its nodes may be promoted.
+ * operator has chosen the node.
+ *
+ * A set without a digest is exempt: its service declares no data directory, or a release before 0.3.0 made
+ * it. An empty node of that set may be promoted without waiting for the others, as in any failover. That is a
+ * limit, because data on a node outside the set can then be passed over.
  */
 export function allowsCreation(set: InSyncSet): boolean {
   return set.data !== undefined && isEmpty(set.floor)
