@@ -33,13 +33,13 @@ console.log(JSON.stringify(${JSON.stringify(cases)}.map(([title, a, b]) => [titl
   expect(JSON.parse(output)).toEqual(cases)
 })
 
-const host = new URL("../../../node-agent/host/", import.meta.url)
+const agent = new URL("../../../node-agent/", import.meta.url)
 
 /** Evaluates the expression on the machine. */
 function evaluate(machine: string, expression: string): unknown {
-  const program = `import { ownSourceFor, pathsTo } from "${host}control/witness/paths.ts"
-import { Dialer } from "${host}http/dialer.ts"
-import { loadNative } from "${host}kernel/native.ts"
+  const program = `import { ownSourceFor, pathsTo } from "${agent}control/witness/paths.ts"
+import { Dialer } from "${agent}host/http/dialer.ts"
+import { loadNative } from "${agent}host/kernel/native.ts"
 const { value: native } = await loadNative()
 console.log(JSON.stringify(${expression}))
 process.exit(0)`

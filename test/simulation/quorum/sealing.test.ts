@@ -15,7 +15,7 @@ test.each<[schedule: keyof typeof schedules, file: string, find: string, replace
   [
     "[VL9] [N5] a clear memo is no command after the upgrade",
     "envelopes",
-    "if (isOpen && clear",
+    "if (acceptsClear && clear",
     "if (clear",
   ],
   [
