@@ -33,6 +33,10 @@ export interface NotifiedIncident {
   readonly title: string
   /** More information, at most 512 characters; may be empty. */
   readonly detail: string
+  /** What it means for the services, for example `web now runs on a2.` */
+  readonly impact?: string | undefined
+  /** What to do. Without it, a page gives the advice of the event catalogue. */
+  readonly remedy?: string | undefined
   readonly site: string | undefined
   readonly node: string | undefined
   readonly openedAt: WallTime
