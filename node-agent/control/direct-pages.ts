@@ -7,11 +7,8 @@
  */
 import { randomInt } from "node:crypto"
 import { lookup as systemLookup } from "node:dns"
-import { statSync } from "node:fs"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import { tryOr } from "../../protocol/result.ts"
 import { after, elapsed, millis, type WallTime, wallTime } from "../../protocol/units.ts"
-import { readSecret } from "../host/files/key.ts"
 import { HttpClient, type Lookup } from "../host/http/http-post.ts"
 import { monotonicNow, wallNow } from "../host/kernel/clock.ts"
 import { observationOf } from "../paging/observation.ts"
@@ -22,7 +19,6 @@ import {
   type HttpRequest,
   type Notification,
   type Receiver,
-  readAlertFile,
   refusedAddress,
   refusedTarget,
   requestFor,
@@ -44,6 +40,7 @@ import {
 } from "../paging/pager.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 import type { Log } from "./log-writer.ts"
+import { NodeRules } from "./receivers/node-rules.ts"
 
 export interface DirectPagesOptions {
   readonly config: ClusterConfig
@@ -64,11 +61,11 @@ const updateLatestMs = 60_000
 type Due = ReturnType<typeof takeDue>["due"][number]
 
 export class DirectPages {
+  readonly rules: NodeRules
   readonly #options: DirectPagesOptions
   readonly #http = new HttpClient({ lookup: checkedLookup })
   #config: ClusterConfig
   #file: AlertFile | undefined
-  #fileSeen = ""
   #pager: Pager = idlePager
   #observation: Observation | undefined
   #timer: NodeJS.Timeout | undefined
@@ -80,6 +77,7 @@ export class DirectPages {
   #closed = false
 
   constructor(options: DirectPagesOptions) {
+    this.rules = new NodeRules(options)
     this.#options = options
     this.#config = options.config
     this.#readFile()
@@ -88,7 +86,7 @@ export class DirectPages {
   /** Reloads the rules, because they refer to nodes and sites. */
   configure(config: ClusterConfig): void {
     this.#config = config
-    this.#fileSeen = ""
+    this.rules.configure(config)
     this.#readFile()
   }
 
@@ -169,25 +167,9 @@ export class DirectPages {
       : { kind: "failed", reason: answer.error }
   }
 
-  /**
-   * Reads the file at the start and after each change, so secrets can be changed without restarting the node.
-   */
   #readFile(): void {
-    const { file, log, unusable } = this.#options
-    const seen = versionOf(file)
-    if (seen === this.#fileSeen) return
-    this.#fileSeen = seen
-    // The file is optional, and may be created later.
-    if (seen === missing && this.#file === undefined) return
-    const warn = (warning: string): void => log("warn", "alerts-file-doubtful", { file, warning })
-    const text = readSecret(file, warn)
-    const read = text.kind === "ok" ? readAlertFile(text.value, this.#config) : text
-    if (read.kind === "ok") {
-      this.#take(read.value)
-      for (const warning of read.value.warnings) warn(warning)
-    }
-    // Keep the previous rules if there are any.
-    else unusable(read.error)
+    const file = this.rules.current()
+    if (file !== undefined && file !== this.#file) this.#take(file)
   }
 
   #take(file: AlertFile): void {
@@ -215,12 +197,4 @@ export const checkedLookup: Lookup = (hostname, options, callback) => {
     if (options.all === true) callback(null, allowed)
     else callback(null, first.address, first.family)
   })
-}
-
-const missing = "none"
-
-function versionOf(file: string): string {
-  // An agent that is not root may not be allowed to look into the default directory.
-  const found = tryOr(() => statSync(file, { throwIfNoEntry: false }), undefined)
-  return found === undefined ? missing : `${found.ino} ${found.mtimeMs} ${found.size} ${found.mode}`
 }
