@@ -277,7 +277,7 @@ function nodeEvents(
     newEvent(kind, `${node}:${sequence}-${now}`, {
       subject: name,
       at: now,
-      detail: `reported by site ${summary.site}, ring sequence ${sequence}`,
+      detail: `the rest of site ${summary.site} ${wentDown ? "no longer hears it" : "hears it again"}`,
       // The same cause as in the events of the node's neighbours, so that all of them are one incident.
       cause: before?.incarnation === undefined ? undefined : `i${before.incarnation}`,
       site: summary.site,
@@ -306,7 +306,7 @@ function noteQuorum(
     newEvent(kind, `${site}:${sequence}-${now}`, {
       subject: site,
       at: now,
-      detail: `ring sequence ${sequence}`,
+      detail: kind === "voice-lost" ? "too few of its nodes are connected to each other" : "",
       site,
     })
   if (reportsQuorum(summary)) {
@@ -320,16 +320,20 @@ function noteQuorum(
   // A healthy site posts rarely, so its last report with quorum may be older than the grace period.
   const { missedAt = now - known.heldAt < grace ? known.heldAt : now } = known
   if (now - missedAt < grace) return { voice: { ...known, missedAt, refusedRing }, events: [] }
-  return { voice: { kind: "lost", heldAt: known.heldAt, refusedRing }, events: [event("voice-lost")] }
+  return {
+    voice: { kind: "lost", heldAt: known.heldAt, refusedRing },
+    events: [{ ...event("voice-lost"), beganAt: missedAt }],
+  }
 }
 
 function siteSilent(site: SiteId, heardAt: WallTime, now: WallTime): PlacedEvent {
   return newEvent("site-silent", `${site}:${heardAt}`, {
     subject: site,
     at: now,
+    beganAt: heardAt,
     detail:
-      `no node of the site has posted for ${Math.round((now - heardAt) / 1_000)} s. Its services may still be ` +
-      "running: to the witness, a power failure and a lost uplink look the same. Check the status on a node.",
+      `nothing was heard from the site for ${Math.round((now - heardAt) / 1_000)} s. ` +
+      "To the witness, a power failure and a lost uplink look the same.",
     site,
   })
 }

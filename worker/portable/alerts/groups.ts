@@ -14,6 +14,7 @@
  * sent, the resolution is sent too.
  */
 import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
+import { courseOf } from "./course.ts"
 import type { Evidence } from "./evidence.ts"
 import { type Incident, isFiring, isMomentary } from "./incident.ts"
 import type { Notification, NotificationAction, NotifiedIncident } from "./notification.ts"
@@ -317,6 +318,7 @@ function notifiedIncident(incident: Incident): NotifiedIncident {
     node: labels.node === "" ? undefined : labels.node,
     openedAt: incident.openedAt ?? incident.since,
     resolvedAt: hasEnded ? incident.resolvedAt : undefined,
+    ...courseOf(incident),
     acknowledgedBy: acknowledged?.by,
     ...(incident.phase === "clearing" ? { isClearing: true } : {}),
   }

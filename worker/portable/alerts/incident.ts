@@ -5,6 +5,7 @@ import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { ReportedEvent, Severity } from "../../../protocol/witness/summaries.ts"
 import type { Origin } from "./evidence.ts"
+import type { Closure } from "./notification.ts"
 import type { Labels } from "./rules/matchers.ts"
 
 /** One line of an incident's history, for example why a receiver was not notified. */
@@ -33,6 +34,10 @@ export interface Incident {
   /** When a `pending` incident opens, or when a `clearing` incident or a one-off event is resolved. */
   readonly dueAt: WallTime | undefined
   readonly resolvedAt: WallTime | undefined
+  /** When its condition began (`course.ts`). Missing in incidents stored by older versions. */
+  readonly beganAt?: WallTime | undefined
+  /** While it is `resolved`: why, unless its condition has ended. */
+  readonly closure?: Closure | undefined
   /** How many times it started or recurred. */
   readonly count: number
   /** When it started or recurred; only the most recent times. */
@@ -48,6 +53,8 @@ export interface Incident {
   readonly isMissed?: true | undefined
   /** When such returns happened; only the most recent times. */
   readonly relapses?: readonly WallTime[] | undefined
+  /** When its condition last ended. */
+  readonly endedAt?: WallTime | undefined
 }
 
 /** By symptom. There is one incident at a time for each kind and subject. */
@@ -60,6 +67,8 @@ export interface PlacedEvent extends ReportedEvent {
   /** The second site or node, if the event is about two. */
   readonly peer?: string | undefined
   readonly node?: string | undefined
+  /** When the condition began, if the witness waited before it raised the event. */
+  readonly beganAt?: WallTime | undefined
   /** For an interruption of a service: the post that brought it reported the service as running again. */
   readonly running?: { readonly on: string; readonly at_ms: number } | undefined
 }

@@ -19,6 +19,7 @@
 
 import { type CatalogueEntry, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
+import { beginningOf } from "./course.ts"
 import { type ConditionState, type Evidence, isBefore, noEvidence, originOf } from "./evidence.ts"
 import { clearHold, flapWindowMs, recoveryTime, withBeginning } from "./flapping.ts"
 import {
@@ -33,6 +34,7 @@ import {
 } from "./incident.ts"
 import { newEvent } from "./new-event.ts"
 import { newIncident, subjectOf } from "./new-incident.ts"
+import type { Closure } from "./notification.ts"
 
 /** A cluster of 64 nodes with every link down has fewer incidents. Critical ones have twice the room. */
 const incidentsMax = 400
@@ -86,7 +88,8 @@ export function corrected(
   { rules }: IncidentContext,
   now: WallTime,
 ): Incident {
-  if (standing === "removed") return resolved(incident, "its subject was removed from the configuration", now)
+  if (standing === "removed")
+    return resolved(incident, "its subject was removed from the configuration", now, "removed")
   if (standing !== "lasts") {
     const atLeast = standing === "restarted" ? reportedAgainMs : 0
     return ended(incident, rules[incident.kind] ?? {}, { atLeast, now })
@@ -108,7 +111,9 @@ export function expireIncidents(incidents: Incidents, now: WallTime): Incidents 
       continue
     }
     if (dueAt === undefined || dueAt > now) continue
-    const after = phase === "pending" ? opened(incident, now) : resolved(incident, "it did not recur", now)
+    const closure = isMomentary(incident) ? "expired" : undefined
+    const after =
+      phase === "pending" ? opened(incident, now) : resolved(incident, "it did not recur", now, closure)
     next = new Map(next).set(symptom, after)
   }
   return next
@@ -126,7 +131,7 @@ export function acknowledged(incident: Incident, by: string, now: WallTime): Inc
 
 /** Resolves an incident manually. If its condition still holds, the next event reopens it. */
 export function resolvedBy(incident: Incident, by: string, now: WallTime): Incident {
-  return resolved(incident, `resolved by ${by}`, now)
+  return resolved(incident, `resolved by ${by}`, now, "manual")
 }
 
 /** Whether the change from `was` to `is` is the return of a condition after a recovery (SPEC A6.7). */
@@ -136,7 +141,7 @@ export function isRelapse(was: Incident, is: Incident, now: WallTime): boolean {
 
 /** The first half of a relapse. Only a resolution ends an acknowledgement that was given at a pager. */
 export function recovered(incident: Incident, now: WallTime): Incident {
-  return resolved(incident, "it had recovered before it returned", now)
+  return resolved(incident, "it had recovered before it returned", now, "returned")
 }
 
 /** The second half: `was` is the recovered incident, and `is` has the news about the condition. */
@@ -145,6 +150,7 @@ export function relapse(was: Incident, is: Incident, { rules }: IncidentContext,
   const forMs = rules[is.kind]?.forMs ?? (entry.effect === "opens" ? entry.forMs : 0)
   const again: Incident = {
     ...is,
+    beganAt: is.beginnings.at(-1),
     ...(forMs > 0 ? { phase: "pending", dueAt: wallTime(now + forMs) } : { openedAt: now }),
     acknowledged: undefined,
     count: was.count + 1,
@@ -205,6 +211,7 @@ function begin(
     labels,
     reported,
     plannedUntil,
+    beganAt: known.phase === "resolved" ? beginningOf(event, now) : known.beganAt,
     beginnings,
     count: known.count + 1,
     resolvedAt: undefined,
@@ -294,10 +301,11 @@ function end(
 
 /** `atLeast`: how long the condition must stay clear, in ms, if its kind does not require more. */
 function ended(
-  known: Incident,
+  incident: Incident,
   rule: KindRule,
   { atLeast, now }: { readonly atLeast: number; readonly now: WallTime },
 ): Incident {
+  const known = { ...incident, endedAt: now }
   if (known.phase === "pending") return resolved(known, "it ended before its `for` duration had passed", now)
   const entry = entryOfKind(known.kind, "warning")
   const base = rule.clearMs ?? (entry.effect === "opens" ? entry.clearMs : 0)
@@ -317,9 +325,9 @@ function opened(incident: Incident, now: WallTime): Incident {
   return noted({ ...incident, phase: "open", openedAt: now, dueAt }, "opened", now)
 }
 
-function resolved(incident: Incident, text: string, now: WallTime): Incident {
+function resolved(incident: Incident, text: string, now: WallTime, closure?: Closure): Incident {
   return noted(
-    { ...incident, phase: "resolved", dueAt: undefined, resolvedAt: now },
+    { ...incident, phase: "resolved", dueAt: undefined, resolvedAt: now, closure },
     `resolved: ${text}`,
     now,
   )

@@ -3,6 +3,7 @@
 import type { CatalogueEntry } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { Severity } from "../../../protocol/witness/summaries.ts"
+import { beginningOf } from "./course.ts"
 import { originOf } from "./evidence.ts"
 import { type Incident, incidentId, type KindRule, type Signal } from "./incident.ts"
 
@@ -35,6 +36,7 @@ export function newIncident(
     phase: "pending",
     acknowledged: undefined,
     since: now,
+    beganAt: beginningOf(event, now),
     openedAt: undefined,
     dueAt: undefined,
     resolvedAt: undefined,

@@ -19,6 +19,13 @@ export type NotificationAction = "trigger" | "update" | "acknowledge" | "resolve
 
 export type IncidentPhase = "open" | "acknowledged" | "resolved"
 
+/**
+ * Why an incident was resolved although no repair is known. `manual`: by an operator. `removed`: its subject
+ * left the configuration. `expired`: a one-off event did not recur. `returned`: its condition came back, and
+ * gets a new page. `rerouted`: the receiver was replaced.
+ */
+export type Closure = "manual" | "removed" | "expired" | "returned" | "rerouted"
+
 /** An incident as receivers see it. Its text comes from operators and nodes, so formats must escape it. */
 export interface NotifiedIncident {
   /** 32 hexadecimal digits (`incident.ts`). */
@@ -40,10 +47,17 @@ export interface NotifiedIncident {
   readonly site: string | undefined
   readonly node: string | undefined
   readonly openedAt: WallTime
+  /** When its condition began, which may be well before it opened. */
+  readonly beganAt?: WallTime | undefined
+  /** Set once its condition has ended, if the times are known. `isIntermittent`: it came and went. */
+  readonly lasted?:
+    | { readonly from: WallTime; readonly until: WallTime; readonly isIntermittent: boolean }
+    | undefined
+  readonly closure?: Closure | undefined
   /** Only for phase `resolved`. */
   readonly resolvedAt: WallTime | undefined
   readonly acknowledgedBy: string | undefined
-  /** The condition is gone, but not for long enough to resolve the incident. Texts do not name it. */
+  /** The condition is gone, but not for long enough to resolve the incident. */
   readonly isClearing?: true
 }
 

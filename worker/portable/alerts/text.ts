@@ -5,6 +5,7 @@
 import { oneLine, printable } from "../../../protocol/printable.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { Notification, NotificationAction, NotifiedIncident } from "./notification.ts"
+import { currentDetailOf, lengthText, remedyOf, sentenceOf } from "./sentences.ts"
 
 /** A notification that is sent later than this mentions the delay. */
 const delayShownMs = 120_000
@@ -60,14 +61,13 @@ export function headline(notification: Notification): string {
   const [lead] = incidents
   const grouped = groupedWith(notification)
   const more = grouped === 0 ? "" : ` (+${grouped} more)`
-  const lasted = action === "resolve" ? durationText(lead) : ""
-  const words = `[${test ? "TEST " : ""}${actionWord(action)}] ${lead.severity} ${placeOf(notification)}: ${lead.title}`
-  return oneLine(`${words}${lasted}${more}`)
+  const words = `[${test ? "TEST " : ""}${actionWord(action)}] ${lead.severity} ${placeOf(notification)}: ${sentenceOf(lead)}`
+  return oneLine(`${words}${more}`)
 }
 
 /** Always shown next to the headline, which has the same information in words. */
 export function symbolOf({ action, incidents: [lead] }: Notification): string {
-  if (action === "resolve") return "✅"
+  if (action === "resolve") return lead.closure === undefined ? "✅" : "⚪"
   if (action === "acknowledge") return "👀"
   return lead.severity === "critical" ? "🔴" : lead.severity === "warning" ? "🟠" : "🔵"
 }
@@ -81,13 +81,14 @@ export interface Fact {
 export function factsOf(notification: Notification, now: WallTime): readonly Fact[] {
   const { cluster, incidents, at, repeat, escalation } = notification
   const [lead] = incidents
+  const until = lead.lasted?.until ?? lead.resolvedAt
   const facts: (Fact | undefined)[] = [
     { name: "Cluster", value: cluster },
     { name: "Severity", value: lead.severity },
     { name: "Subject", value: oneLine(lead.subject) },
     { name: "Kind", value: lead.kind },
-    { name: "Since", value: isoTime(lead.openedAt) },
-    lead.resolvedAt === undefined ? undefined : { name: "Until", value: isoTime(lead.resolvedAt) },
+    { name: "Since", value: isoTime(lead.beganAt ?? lead.openedAt) },
+    until === undefined ? undefined : { name: "Until", value: isoTime(until) },
     lead.acknowledgedBy === undefined
       ? undefined
       : { name: "Acknowledged by", value: oneLine(lead.acknowledgedBy) },
@@ -99,18 +100,56 @@ export function factsOf(notification: Notification, now: WallTime): readonly Fac
   return facts.filter((fact) => fact !== undefined).filter(({ value }) => value !== "")
 }
 
-/** The first incident's detail, then one line for each of the next `listed` incidents that still apply. */
+/**
+ * The first incident's detail, the impact and what to do, then one line for each of the next `listed`
+ * incidents that the notification is about.
+ */
 export function detailOf(notification: Notification, listed: number): string {
+  return paragraphsOf(notification, listed).join("\n")
+}
+
+/** `detailOf` for a tight limit. The longest paragraphs are truncated, so that none displaces another. */
+export function detailWithin(
+  notification: Notification,
+  listed: number,
+  max: number,
+  written: Escape,
+): string {
+  const paragraphs = paragraphsOf(notification, listed)
+  const lengths = paragraphs.map((text) => truncated(text, max, written).length).toSorted((a, b) => a - b)
+  let room = max - paragraphs.length
+  let share = room
+  for (const [index, length] of lengths.entries()) {
+    share = Math.floor(room / (lengths.length - index))
+    if (length > share) break
+    room -= length
+  }
+  return paragraphs.map((text) => truncated(text, share, written)).join("\n")
+}
+
+/** One incident's detail, impact and remedy, as far as it has them. */
+export function explanationOf(incident: NotifiedIncident): readonly string[] {
+  const { impact } = incident
+  const remedy = remedyOf(incident)
+  return [
+    printable(currentDetailOf(incident)).trim(),
+    impact ? `Services: ${oneLine(impact)}` : "",
+    remedy ? `What to do: ${oneLine(remedy)}` : "",
+  ].filter((text) => text !== "")
+}
+
+function paragraphsOf(notification: Notification, listed: number): readonly string[] {
   const [lead] = notification.incidents
   const others = othersNamed(notification)
   const ended = notification.incidents.length - 1 - others.length
-  const lines = others
-    .slice(0, listed)
-    .map((each) => `- ${each.severity} ${oneLine(each.title)} (${each.phase})`)
+  const lines = others.slice(0, listed).map((other) => {
+    const phase = other.isClearing ? "" : ` (${other.phase})`
+    return `- ${other.severity} ${oneLine(sentenceOf(other))}${phase}`
+  })
   const hidden = groupedWith(notification) - lines.length
   const rest = hidden > 0 ? [`and ${hidden} more`] : []
   const over = ended > 0 ? [`${ended} other ${ended === 1 ? "problem has" : "problems have"} ended`] : []
-  return [printable(lead.detail).trim(), ...lines, ...rest, ...over].filter((line) => line !== "").join("\n")
+  return [...explanationOf(lead), [...lines, ...rest, ...over].join("\n")].filter((text) => text !== "")
 }
 
 export function isoTime(at: WallTime): string {
@@ -118,9 +157,13 @@ export function isoTime(at: WallTime): string {
   return new Date(at).toISOString()
 }
 
-/** The incidents besides the first one. Only a resolution names what is no longer wrong. */
-function othersNamed({ action, incidents: [, ...others] }: Notification): readonly NotifiedIncident[] {
-  return action === "resolve"
+/** The incidents besides the first one. Only a first page and a resolution name what is over. */
+function othersNamed({
+  action,
+  repeat,
+  incidents: [, ...others],
+}: Notification): readonly NotifiedIncident[] {
+  return action === "resolve" || (action === "trigger" && repeat === 0)
     ? others
     : others.filter((each) => each.phase !== "resolved" && !each.isClearing)
 }
@@ -136,19 +179,6 @@ function actionWord(action: NotificationAction): string {
 
 function placeOf({ cluster, incidents: [lead] }: Notification): string {
   return [cluster, lead.site, lead.node].filter((each) => each !== undefined).join("/")
-}
-
-function durationText({ openedAt, resolvedAt }: NotifiedIncident): string {
-  return resolvedAt === undefined ? "" : ` after ${lengthText(Math.max(0, resolvedAt - openedAt))}`
-}
-
-function lengthText(milliseconds: number): string {
-  const seconds = Math.round(milliseconds / 1_000)
-  if (seconds < 120) return `${seconds} s`
-  const minutes = Math.floor(seconds / 60)
-  if (minutes < 120) return `${minutes} min`
-  const hours = Math.floor(minutes / 60)
-  return hours < 48 ? `${hours} h ${minutes % 60} min` : `${Math.floor(hours / 24)} d ${hours % 24} h`
 }
 
 function cut(text: string, max: number, written: Escape, measure: (part: string) => number): string {

@@ -54,7 +54,8 @@ export function acknowledged(): Notification {
 }
 
 export function resolved(): Notification {
-  const lead = incident({ phase: "resolved", resolvedAt: now })
+  const lasted = { from: wallTime(now - 40_000), until: now, isIntermittent: false }
+  const lead = incident({ phase: "resolved", resolvedAt: now, lasted })
   return notification({ action: "resolve", incidents: [lead] })
 }
 

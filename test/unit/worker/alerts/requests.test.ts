@@ -1,5 +1,6 @@
 /** The requests to each service for each action. */
 import { describe, expect, it } from "vitest"
+import { catalogue } from "../../../../protocol/events/catalogue.ts"
 import { wallTime } from "../../../../protocol/units.ts"
 import type {
   HttpRequest,
@@ -15,6 +16,7 @@ import { acknowledged, incident, notification, now, receivers, resolved } from "
 
 const updated = notification({ action: "update" })
 const head = "[FIRING] critical plant-7/south: site south is silent"
+const advice = `What to do: ${catalogue["site-silent"].advice}`
 const key = "plant-7:0123456789abcdef0123456789abcdef"
 
 async function sent(
@@ -62,7 +64,7 @@ describe("PagerDuty", () => {
         component: "site south",
         group: "plant-7",
         class: "site-silent",
-        custom_details: { Cluster: "plant-7", Detail: "no node of the site has posted for 30 s" },
+        custom_details: { Cluster: "plant-7", Detail: `no node of the site has posted for 30 s\n${advice}` },
       },
     })
   })
@@ -193,7 +195,7 @@ describe("Alertmanager", () => {
         },
         annotations: {
           summary: "site south is silent",
-          description: "no node of the site has posted for 30 s",
+          description: `no node of the site has posted for 30 s | ${advice}`,
           headline: head,
         },
         startsAt: "2040-01-01T11:59:20.000Z",
@@ -421,3 +423,13 @@ describe("the text of every notification", () => {
     }
   })
 })
+
+it.each(Object.values(receivers))(
+  "$kind gets impact and remedy, even after a long detail",
+  async (receiver) => {
+    const lead = incident({ detail: "&".repeat(512), impact: "web now runs on a2", remedy: "Plug it in" })
+    const body = JSON.stringify((await sent(receiver, notification({ incidents: [lead] }))).json)
+    expect(body).toContain("web now runs on a2")
+    expect(body).toContain("Plug it in")
+  },
+)

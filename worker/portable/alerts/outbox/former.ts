@@ -76,6 +76,8 @@ function resolution(last: Notification, former: string, now: WallTime): Notifica
           ...incident,
           phase: "resolved",
           resolvedAt: now,
+          closure: "rerouted",
+          impact: undefined,
           title: `no longer reported here: ${incident.title}`,
           detail: "This receiver was replaced or removed. The incident may still be open at the witness.",
         }

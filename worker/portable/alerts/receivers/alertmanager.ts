@@ -11,7 +11,8 @@ import { millis, type WallTime, wallTime } from "../../../../protocol/units.ts"
 import { upperFirst } from "../../../../protocol/wording.ts"
 import type { Notification, NotifiedIncident, RequestContext } from "../notification.ts"
 import { tableOf } from "../rules/schema-messages.ts"
-import { fitting, headline, isoTime, truncated } from "../text.ts"
+import { sentenceOf } from "../sentences.ts"
+import { explanationOf, fitting, headline, isoTime, truncated } from "../text.ts"
 import { authorization, basicSettings, withCredentials } from "./credentials.ts"
 import { joined, jsonPost, nameSetting, type ReceiverKind, secretSetting, urlSetting } from "./kind.ts"
 
@@ -62,10 +63,11 @@ function alertsOf(notification: Notification, context: RequestContext, listed: n
 
 function alertOf(notification: Notification, incident: NotifiedIncident, context: RequestContext): object {
   const { cluster, action, link } = notification
-  const { kind, severity, subject, site, node, id, title, detail, openedAt } = incident
+  const { kind, severity, subject, site, node, id, openedAt } = incident
   const { now, rendering } = context
   const labels = { alertname: pascalCase(kind), cluster, severity, subject, site, node, incident: id }
-  const annotations = { summary: title, description: rendering === "minimal" ? undefined : detail }
+  const description = rendering === "minimal" ? undefined : explanationOf(incident).join(" | ")
+  const annotations = { summary: sentenceOf(incident), description }
   const hasEnded = action === "resolve" || incident.phase === "resolved"
   return {
     labels: textsOf(labels, labelMax),

@@ -7,7 +7,7 @@ import { parseJsonAs } from "../../../../protocol/json.ts"
 import type { Notification, RequestContext } from "../notification.ts"
 import { retryAfterSecondsMs } from "../retry-after.ts"
 import { tableOf } from "../rules/schema-messages.ts"
-import { detailOf, factsOf, headline, isoTime, markdownEscape, symbolOf, truncated } from "../text.ts"
+import { detailWithin, factsOf, headline, isoTime, markdownEscape, symbolOf, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
 import { delivered, reasonOf } from "./outcome.ts"
 
@@ -91,7 +91,7 @@ function messageOf(notification: Notification, { now, rendering }: RequestContex
     ]
     return { ...message, content: truncated(lines.join("\n"), discordLimits.content), embeds: [] }
   }
-  const description = truncated(detailOf(notification, 20), descriptionMax, markdownEscape)
+  const description = detailWithin(notification, 20, descriptionMax, markdownEscape)
   const embed = {
     title: truncated(head, discordLimits.title, markdownEscape),
     ...(description === "" ? {} : { description }),

@@ -58,8 +58,10 @@ export const pagerduty: ReceiverKind<Settings> = {
 function triggered(notification: Notification, { now, rendering }: RequestContext, listed: number): object {
   const { incidents, cluster, link } = notification
   const [lead] = incidents
+  // A call or a text message has only the summary.
+  const impact = lead.impact && rendering === "full" ? `. ${oneLine(lead.impact)}` : ""
   const payload = {
-    summary: truncated(headline(notification), pagerdutyLimits.summary),
+    summary: truncated(headline(notification) + impact, pagerdutyLimits.summary),
     source: truncated(oneLine(lead.node ?? lead.site ?? lead.subject), fieldMax) || cluster,
     severity: lead.severity,
     timestamp: isoTime(lead.openedAt),

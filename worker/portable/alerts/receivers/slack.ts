@@ -10,7 +10,7 @@ import { parseJsonAs } from "../../../../protocol/json.ts"
 import type { Notification, RequestContext } from "../notification.ts"
 import { retryAfterSecondsMs } from "../retry-after.ts"
 import { tableOf } from "../rules/schema-messages.ts"
-import { detailOf, entityEscape, factsOf, headline, symbolOf, truncated } from "../text.ts"
+import { detailWithin, entityEscape, factsOf, headline, symbolOf, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, urlSetting } from "./kind.ts"
 import { delivered, reasonOf } from "./outcome.ts"
 
@@ -83,7 +83,7 @@ function messageOf(notification: Notification, { now, rendering }: RequestContex
   const isLinkable = link !== undefined && link.length <= slackLimits.url
   // Without `mrkdwn: false` Slack would format this text.
   if (rendering === "minimal") return { text: isLinkable ? `${text}\n${link}` : text, mrkdwn: false }
-  const detail = truncated(detailOf(notification, 20), slackLimits.section, entityEscape)
+  const detail = detailWithin(notification, 20, slackLimits.section, entityEscape)
   const fields = factsOf(notification, now).slice(0, slackLimits.fields)
   const blocks = [
     { type: "header", text: plainText(truncated(head, slackLimits.header, entityEscape)) },

@@ -8,7 +8,7 @@ import { parseJsonAs } from "../../../../protocol/json.ts"
 import type { Notification, RequestContext } from "../notification.ts"
 import { retryAfterSecondsMs } from "../retry-after.ts"
 import { tableOf } from "../rules/schema-messages.ts"
-import { detailOf, entityEscape, factsOf, headline, symbolOf, truncated } from "../text.ts"
+import { detailWithin, entityEscape, factsOf, headline, symbolOf, truncated } from "../text.ts"
 import { joined, jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
 import { delivered, reasonOf } from "./outcome.ts"
 
@@ -125,7 +125,7 @@ function textOf(notification: Notification, { now, rendering }: RequestContext):
   // A truncated link would not work.
   const shown = escaped.length > linkMax ? "" : escaped
   if (rendering === "minimal") return [head, shown].filter((line) => line !== "").join("\n")
-  const detail = truncated(detailOf(notification, 20), detailMax, entityEscape)
+  const detail = detailWithin(notification, 20, detailMax, entityEscape)
   const facts = factsOf(notification, now).map(
     ({ name, value }) => `${name}: ${truncated(value, factMax, entityEscape)}`,
   )

@@ -6,6 +6,7 @@
 import * as v from "valibot"
 import type { Notification, NotifiedIncident, RequestContext } from "../notification.ts"
 import { tableOf } from "../rules/schema-messages.ts"
+import { remedyOf } from "../sentences.ts"
 import { isWebhookSecret, webhookHeaders } from "../standard-webhooks.ts"
 import { fitting, headline, isoTime, truncated } from "../text.ts"
 import { authorization, basicSettings, withCredentials } from "./credentials.ts"
@@ -97,6 +98,8 @@ function incidentOf(incident: NotifiedIncident): object {
     subject: truncated(subject, textMax),
     title: truncated(title, textMax),
     detail: truncated(detail, detailMax),
+    impact: given(incident.impact),
+    remedy: given(remedyOf(incident)),
     site: given(site),
     node: given(node),
     opened_at: isoTime(openedAt),
