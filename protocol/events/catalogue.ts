@@ -6,8 +6,8 @@
 import { millis } from "../units.ts"
 import type { Severity } from "../witness/summaries.ts"
 import { catalogueOf, type Entry, ends, happens, lastsMs, noted, opens } from "./entry.ts"
+import { seeStatus, statusKinds } from "./status-kinds.ts"
 
-const seeStatus = "Run `quorumbeat status`, which gives the reason and the next step."
 const restoreReplicas = "Bring its other nodes back. `quorumbeat status` shows the replication lag."
 const acceptWitness =
   "Make sure that the old witness is gone, and that each absent node is off or has the same configuration version. Then run `quorumbeat witness accept` at each site."
@@ -332,6 +332,8 @@ export const catalogue = catalogueOf({
   suspended: happens("critical", "node", "was suspended and has given up its leases", {
     advice: "Do not suspend cluster nodes. Check with `quorumbeat status` that its services failed over.",
   }),
+
+  ...statusKinds,
 
   // Administration.
   "credential-expiring": opens("warning", "credential", "expires soon", {

@@ -2,7 +2,7 @@
 import { type EventKind, endsOf, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { lastsMs } from "../../../protocol/events/entry.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
-import type { Problem } from "../../status/verdict/verdict.ts"
+import type { ProblemLine } from "../../status/verdict/verdict.ts"
 import { secondText } from "../../status/verdict/words.ts"
 
 type Event = NodeStatus["events"][number]
@@ -56,7 +56,7 @@ const shownAsState: readonly string[] = [
  * for as long as a one-off alert lasts, because another node may report their end. One cause often affects
  * many services, so they share a line.
  */
-export function warningsIn({ events, node, services }: NodeStatus, now: number): readonly Problem[] {
+export function warningsIn({ events, node, services }: NodeStatus, now: number): readonly ProblemLine[] {
   const current = events.filter(({ kind, subject, severity, at_ms }, index) => {
     if (severity === "info" || shownAsState.includes(kind)) return false
     if (kind === "service-lapsed" && !services.some(({ name }) => name === subject)) return false

@@ -1,10 +1,10 @@
 /** The first lines of `quorumbeat status`: the verdict, what is wrong, and the next failure. */
 
 import type { StatusAnswer } from "../../status/report/answer.ts"
-import { joinedProblems } from "../../status/verdict/findings.ts"
 import { doubtBetweenSites } from "../../status/verdict/links.ts"
+import { joinedProblems } from "../../status/verdict/problems/joined.ts"
 import { siteLossLines } from "../../status/verdict/site-loss.ts"
-import { judge, type Problem, type Verdict } from "../../status/verdict/verdict.ts"
+import { judge, type ProblemLine, type Verdict } from "../../status/verdict/verdict.ts"
 import { elsewhereLines, standbyLines, standbysIn } from "../../status/verdict/whereabouts.ts"
 import { paint } from "../colour.ts"
 import { labelled } from "../table.ts"
@@ -40,7 +40,7 @@ export function headline(answer: StatusAnswer, detail: "summary" | "all" = "summ
   ]
 }
 
-export function withFix({ text, fix }: Problem): readonly string[] {
+export function withFix({ text, fix }: ProblemLine): readonly string[] {
   return fix === undefined ? [text] : [text, paint("strong", `-> ${fix}`)]
 }
 

@@ -1,6 +1,6 @@
 /** Nodes, links, tickets and the witness in the default status. Only what stands out is named in detail. */
 import type { NodeHealth, NodeStatus } from "../../status/report/status.ts"
-import type { Problem } from "../../status/verdict/verdict.ts"
+import type { ProblemLine } from "../../status/verdict/verdict.ts"
 import { lostTickets } from "../../status/verdict/whereabouts.ts"
 import { compareNames, listOf } from "../../status/verdict/words.ts"
 import { paint } from "../colour.ts"
@@ -62,7 +62,7 @@ export function nodeLines(status: NodeStatus): readonly string[] {
 }
 
 /** Suspect links, which are not faults, and the reasons of links that are down. */
-export function linkDoubts({ peers }: NodeStatus): readonly Problem[] {
+export function linkDoubts({ peers }: NodeStatus): readonly ProblemLine[] {
   const doubts = peers
     .filter(({ state }) => state === "alive")
     .flatMap(({ name, links }) => links.map((link) => ({ name, ...link })))

@@ -23,7 +23,7 @@ import { coordinatorUplink } from "../../core/quorum/witness-state.ts"
 import { isInMaintenance, isInStandby } from "../../core/replicated/apply.ts"
 import { impairmentIn } from "../../core/replicated/cause.ts"
 import type { ServiceRecord } from "../../core/replicated/state.ts"
-import { clockProblems, fileProblems } from "../../core/ring/conditions.ts"
+import { type ClockFault, clockProblems, type FileFault, fileProblems } from "../../core/ring/conditions.ts"
 import { type CheckStatus, checksStatus } from "../../core/service/checks/status.ts"
 import { type CloneStatus, clonesStatus } from "../../core/service/clones.ts"
 import {
@@ -148,6 +148,8 @@ export interface NodeStatus extends GateStatus, LeftoverStatus, ForceStatus, Par
     readonly reason: string | undefined
     /** Whether this node itself reaches the witness. Older agents do not send it. */
     readonly uplink?: "ok" | "unreachable" | "unknown"
+    /** The start of the id of the quarantined witness, or else of the trusted one. Not from older agents. */
+    readonly id?: string | undefined
     /** Which certificate of the witness expires soon, and when. Left out if none does. */
     readonly certificate_warning?: string | undefined
     /** Nodes whose documents the witness refuses, as its last reply says. */
@@ -185,6 +187,9 @@ export interface NodeStatus extends GateStatus, LeftoverStatus, ForceStatus, Par
   readonly clock_problems?: readonly string[]
   /** Files that this node cannot write. Older agents do not send it. */
   readonly file_problems?: readonly string[]
+  /** The codes of these two lists, in the same order. Left out for an empty list, and by older agents. */
+  readonly clock_problem_codes?: readonly ClockFault[]
+  readonly file_problem_codes?: readonly FileFault[]
   /** Members whose state directory is full or failing. Older agents do not send it. */
   readonly faulty_disks?: readonly FaultyDisk[]
   /** Services of this site are not started, stopped or moved. */
@@ -316,8 +321,7 @@ function snapshotOf(node: NodeState, now: Instant): NodeStatus {
     rights: rightsStatus(node, now),
     witness: witnessStatus(node, now),
     peers: [...node.peers.values()].map((peer) => peerStatus(node, peer, now)),
-    clock_problems: clockProblems(node),
-    file_problems: fileProblems(node),
+    ...ownFaults(node),
     faulty_disks: faultyDisks(node),
     ...leftoverStatus(node),
     ...gateStatus(node),
@@ -332,6 +336,17 @@ function snapshotOf(node: NodeState, now: Instant): NodeStatus {
     ring_key: ringKeyStatus(node, now),
     dropped_datagrams: node.dropped,
     events: eventsStatus(node.recent),
+  }
+}
+
+function ownFaults(node: NodeState): Pick<NodeStatus, `${"clock" | "file"}_problem${"s" | "_codes"}`> {
+  const clocks = clockProblems(node)
+  const files = fileProblems(node)
+  return {
+    clock_problems: [...clocks.values()],
+    file_problems: [...files.values()],
+    ...(clocks.size > 0 && { clock_problem_codes: [...clocks.keys()] }),
+    ...(files.size > 0 && { file_problem_codes: [...files.keys()] }),
   }
 }
 
@@ -381,6 +396,7 @@ function witnessStatus(node: NodeState, now: Instant): NodeStatus["witness"] {
     last_reply_ms: witness.lastReply === undefined ? undefined : Math.round(elapsed(witness.lastReply, now)),
     reason: reasonNow(node) ?? witness.unreachable,
     uplink: uplinks[node.health.uplink],
+    id: (witness.quarantine === undefined ? witness.pin : witness.unknownWitness)?.slice(0, 8),
     certificate_warning: witness.certificateWarning,
     refused: witness.refused.map((id) => nameOf(node, id)),
     unsealed_for: olderAgents(node).map((id) => nameOf(node, id)),

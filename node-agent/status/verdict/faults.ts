@@ -1,21 +1,17 @@
-/** Faults of the cluster other than services that are not running, with advice for each. */
+/** Finds the faults of the cluster other than services that are not running. */
 
-import { catalogue } from "../../../protocol/events/catalogue.ts"
 import type { Destination } from "../../../protocol/frames/paths.ts"
 import { remedyIn } from "../../../protocol/released-texts.ts"
-import { type Advice, command, fixOf, remedy } from "../../../protocol/remedy.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
 import { isConfigurationRefused, partsOf, restored } from "../../core/quorum/witness-trouble.ts"
 import type { CloneStatus } from "../../core/service/clones.ts"
 import { gateFaultText } from "../../core/step/obstacle.ts"
-import { primaryDown, writesMissing } from "../../core/step/replica.ts"
-import { cannotStoreText } from "../../core/ticket/reports/disks.ts"
+import { primaryDown } from "../../core/step/replica.ts"
 import type { StatusAnswer } from "../report/answer.ts"
-import { unableAdvice, witnessAdvice } from "./advice/advice.ts"
-import { savedGateRemedy } from "./advice/saved-gate.ts"
-import { problemOf } from "./findings.ts"
+import { witnessAdvice } from "./advice/advice.ts"
 import { forcedFaults } from "./forced.ts"
 import { linkFaults } from "./links.ts"
+import { problemOf } from "./problems/catalogue.ts"
 import { profileFaults } from "./profile.ts"
 import { checkProblems } from "./services/checks.ts"
 import { findingProblems } from "./services/findings.ts"
@@ -32,44 +28,31 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
     ...forcedFaults(status),
     ...services.flatMap(findingProblems),
     ...services.flatMap(pendingElsewhere),
-    ...(configuration.agreed ? [] : [problem("the nodes' configurations differ", sameFile)]),
+    ...(configuration.agreed ? [] : [problemOf({ code: "configurations-differ" })]),
     ...unacceptedFiles(status),
     ...openChanges(status),
-    ...failed_stops.map(({ service, reason }) => ({
-      critical: true as const,
-      text: `service ${service} was changed or removed, but may still be running on ${from.node}: ${reason}`,
-      fix: "Stop it by hand. If its old stop action still fails, restart this agent.",
-    })),
-    ...(status.failed_stops_on ?? []).map((node) => ({
-      critical: true as const,
-      text: `a service was changed or removed, but may still be running on ${node}`,
-      fix: `The status on ${node} shows the service and the cause.`,
-    })),
-    ...(keyFile === undefined
-      ? []
-      : [
-          problem(
-            `${from.node}'s key rotation is unfinished`,
-            command(`quorumbeat key rotate-node ${keyFile}`),
-          ),
-        ]),
+    ...failed_stops.map(({ service, reason }) =>
+      problemOf({ code: "leftover", service, detail: reason }, from),
+    ),
+    ...(status.failed_stops_on ?? []).map((node) => problemOf({ code: "leftover-on-peer", node })),
+    ...(keyFile === undefined ? [] : [problemOf({ code: "key-unaccepted", file: keyFile }, from)]),
     ...outdatedKey(answer, from),
     ...cutPaths(status),
     ...witnessFaults(status, from),
-    ...clock_problems.map((text) => problem(text, command("quorumbeat explain clock-rate-off"))),
-    ...[...file_problems, ...diskTexts(status)].map((text) =>
-      problem(text, "Free some space, or repair the disk."),
+    ...clock_problems.map((detail, index) =>
+      problemOf({ code: "clock-fault", detail, cause: status.clock_problem_codes?.[index] }),
     ),
+    ...file_problems.map((detail, index) =>
+      problemOf({ code: "file-fault", detail, cause: status.file_problem_codes?.[index] }),
+    ),
+    ...diskFaults(status),
     ...profileFaults(answer),
     ...linkFaults(answer, from),
     ...maintenanceIn(status),
     ...impairmentsIn(answer),
     ...services.flatMap(pointerProblems),
     ...(answer.unbound_health_ports ?? []).map(({ service, port, reason }) =>
-      problem(
-        `load balancers cannot check service ${service} on ${status.node.name}: ${reason}`,
-        `Stop the program that \`ss -ltnp sport = ${port}\` shows, or change health_port.`,
-      ),
+      problemOf({ code: "health-port-unbound", service, node: status.node.name, port, detail: reason }),
     ),
     ...checkProblems(status),
     ...services.flatMap(unableNodes),
@@ -79,52 +62,32 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
     ...services.flatMap(stalledWrites),
     ...(status.clones ?? []).flatMap(brokenClones),
     ...services.flatMap(({ name, safety }) =>
-      (safety?.problems ?? []).map((text) => problem(`service ${name}: ${text}`)),
+      (safety?.problems ?? []).map((detail) => problemOf({ code: "fencing-fault", service: name, detail })),
     ),
     ...(status.saved_gates ?? []).map(({ node, file, is_listing: isListing }) =>
-      problem(
-        `the saved firewall of ${node} contains the gate's tables and may fail to load: ${file}`,
-        `On ${node}: ${savedGateRemedy({ file, isListing })}`,
-      ),
+      problemOf({ code: "gate-saved", node, file, isListing }),
     ),
     ...(host.gate.kind === "missing"
-      ? [
-          problem(
-            `the gate is missing, ${gateFaultText(host.gate)}`,
-            command("quorumbeat explain gate-missing"),
-          ),
-        ]
+      ? [problemOf({ code: "gate-missing", detail: gateFaultText(host.gate) })]
       : []),
   ]
 }
 
 function pendingElsewhere({ name, pending_at: site }: Status["services"][number]): readonly Problem[] {
-  if (site === undefined) return []
-  return [
-    problem(
-      `service ${name} is not running at site ${site} yet`,
-      remedy`If this lasts, run there: ${command("quorumbeat status")}`,
-    ),
-  ]
+  return site === undefined ? [] : [problemOf({ code: "pending-at-site", service: name, site })]
 }
 
 /** `file_problems` has the error of this node's own failing disk. */
-function diskTexts({ faulty_disks = [], node: self }: Status): readonly string[] {
+function diskFaults({ faulty_disks = [], node: self }: Status): readonly Problem[] {
   return faulty_disks.flatMap(({ node, fault }) => {
-    if (fault === "full") return `the disk of ${node}'s state directory is full`
-    return node === self.name ? [] : cannotStoreText(node)
+    if (fault === "full") return problemOf({ code: "disk-full", node })
+    return node === self.name ? [] : problemOf({ code: "disk-failing", node })
   })
 }
 
 function outdatedKey({ outdated_key: file, status }: StatusAnswer, from: Viewpoint): readonly Problem[] {
   if (file === undefined) return []
-  const replace = command(`quorumbeat invite --replace ${status.node.name}`)
-  return [
-    problem(
-      `${file} is no longer the key of ${from.node}, so its agent will not start again`,
-      remedy`Restore the current key. Or stop the agent, empty its configuration and state directories, and run on another node: ${replace}`,
-    ),
-  ]
+  return [problemOf({ code: "key-outdated", node: status.node.name, file }, from)]
 }
 
 /** The owner knows all of them in full. The other members know the first of each service. */
@@ -136,12 +99,9 @@ function impairmentsIn({ status, impairments = [] }: StatusAnswer): readonly Pro
       : [{ ...impairment, service: name, owner }],
   )
   return [...here, ...reported].map(({ service, owner, cause, detail }) =>
-    problem(`service ${service} runs on ${owner}, but ${detail}`, unableAdvice(cause)),
+    problemOf({ code: "impaired", service, node: owner, cause, detail }),
   )
 }
-
-const sameFile =
-  "Copy cluster.toml from the other nodes to those marked DIFFERS in the status, and restart their agents."
 
 /** An edited file takes effect only once the cluster has accepted it (SPEC LC11). */
 function unacceptedFiles({ configuration, node }: Status): readonly Problem[] {
@@ -153,38 +113,21 @@ function unacceptedFiles({ configuration, node }: Status): readonly Problem[] {
 /** SPEC LC23, LC24. */
 function openChanges({ configuration, node }: Status): readonly Problem[] {
   const { version, changing, unfinished, waits_for: awaited } = configuration
-  if (changing !== undefined) {
-    const stopped = changing.services.length === 0 ? "" : ` and stops ${changing.services.join(", ")}`
+  if (changing !== undefined)
     return [
-      problem(
-        `the change to configuration version ${changing.version} is in progress${stopped}`,
-        awaited && `It waits for ${awaited}.`,
-      ),
+      problemOf({ code: "change-in-progress", version: changing.version, stops: changing.services, awaited }),
     ]
-  }
   if (unfinished === undefined) return []
-  const { adds = [] } = unfinished
-  const down = adds.length === 0 ? "" : `; down meanwhile: ${adds.join(", ")}`
-  const where = unfinished.site === node.site ? "" : ` at site ${unfinished.site}`
-  return [
-    problem(
-      `a configuration change is unfinished: version ${version} is active, and its last step is version ${unfinished.last_version}${down}`,
-      remedy`The cluster continues as soon as it can. To try now and see what it waits for, run${where}: ${command("quorumbeat config resume")}`,
-    ),
-  ]
-}
-
-function problem(text: string, advice?: Advice): Problem {
-  return { text, ...fixOf(advice) }
+  const { adds: down = [], last_version: lastVersion, site } = unfinished
+  const otherSite = site === node.site ? undefined : site
+  return [problemOf({ code: "change-unfinished", version, lastVersion, down, otherSite })]
 }
 
 function maintenanceIn({ maintenance, services }: Status): readonly Problem[] {
-  if (maintenance) return [problem("the site is in maintenance", command("quorumbeat maintenance off"))]
+  if (maintenance) return [problemOf({ code: "site-maintenance" })]
   return services
     .filter((service) => service.maintenance)
-    .map(({ name }) =>
-      problem(`service ${name} is in maintenance`, command(`quorumbeat maintenance off ${name}`)),
-    )
+    .map(({ name }) => problemOf({ code: "service-maintenance", service: name }))
 }
 
 function brokenClones({ name, instances }: CloneStatus): readonly Problem[] {
@@ -212,16 +155,16 @@ function instanceFaults({ name, replicas = [] }: Status["services"][number]): re
   return replicas.flatMap(({ node, notes = [] }) =>
     notes
       .filter(({ effect, topic }) => effect !== "info" && topic !== primaryDown)
-      .map(({ topic, text, fix }) => ({
-        ...problemOf({
+      .map(({ topic, text, fix }) =>
+        problemOf({
           code: "replica-note",
           node,
           service: name,
           detail: text,
           remedy: fix && remedyIn(fix),
+          topic,
         }),
-        ...(topic === writesMissing && { critical: true as const }),
-      })),
+      ),
   )
 }
 
@@ -245,10 +188,7 @@ function replicasBehind(service: Status["services"][number]): readonly Problem[]
 }
 
 function waitingWrites({ name, writes_wait_for: count }: Status["services"][number]): readonly Problem[] {
-  if (count === undefined) return []
-  const replicas = `${count} more ${count === 1 ? "replica has" : "replicas have"} to be in sync`
-  const text = `writes to service ${name} are blocked: ${replicas}`
-  return [{ text, fix: "Bring back its other nodes.", critical: true }]
+  return count === undefined ? [] : [problemOf({ code: "writes-wait", service: name, count })]
 }
 
 /** The likely cause if a voter is out of reach, or would be after the next failure (SPEC W25). */
@@ -261,15 +201,7 @@ function cutPaths({ path_risks = [], outlook = [], witness, sites }: Status): re
   }
   return path_risks
     .filter(({ to }) => isCut(to))
-    .map(({ to, text }) => problem(`${text}, so the path is cut while that is down`, pathRemedy(to)))
-}
-
-export function pathRemedy(to: Destination): string {
-  if (to === "name-servers")
-    return "Add a name server that does not depend on the cluster. Otherwise only the witness's last known address is left."
-  return to === "witness"
-    ? "Give each node its own address and route to the witness, run a witness on another machine in the LAN, or add a third node."
-    : `Give each node a route to ${to} that needs no virtual IP and no other node.`
+    .map(({ to, text }) => problemOf({ code: "path-cut", to, detail: text }))
 }
 
 /** Faults that would make the witness's vote unavailable when it is needed. */
@@ -287,36 +219,24 @@ function witnessFaults({ witness, peers, node }: Status, from: Viewpoint): reado
   const advice = local && from !== onThisNode ? `On ${node.name}: ${local}` : local
   // A peer with another ring key is running, so it will name the witness once the keys are the same.
   const isLockedOut = peers.some((peer) => peer.site === node.site && peer.other_ring_key === true)
-  const unpinned = problem(
-    `${from.node} has lost its state, and does not know yet which witness to trust`,
-    isLockedOut ? undefined : advice,
-  )
-  const held = "the witness was restored or copied, and gives no vote until its state is confirmed"
+  const unusable = (): readonly Problem[] => {
+    if (refusal !== undefined)
+      return [problemOf({ code: "witness-refuses", reason: refusal, remedy: advice }, from)]
+    // A quarantined witness was reached, whatever the node's last attempt reports.
+    if (uplink === "unreachable" && state !== "quarantined")
+      return [problemOf({ code: "witness-unreachable", reason, remedy: advice }, from)]
+    if (state === "ok") return []
+    if (reason === "no-pin")
+      return [problemOf({ code: "witness-unpinned", remedy: isLockedOut ? undefined : advice }, from)]
+    if (state === "quarantined") return [problemOf({ code: "witness-quarantined", remedy: advice })]
+    return [problemOf({ code: "witness-unconfirmed", state, remedy: advice })]
+  }
   return [
-    ...(witness.memo_refused
-      ? [
-          problem(
-            `${from.node} cannot open what other nodes left at the witness, so it does not use the witness's vote`,
-            command("quorumbeat explain witness-memo-refused"),
-          ),
-        ]
-      : []),
-    ...(expiry === undefined ? [] : [problem(expiry, catalogue["witness-certificate-expiring"].advice)]),
-    ...(reason === restored ? [problem(held, advice)] : []),
-    ...copies.map((name) =>
-      problem(
-        `node ${name} is running twice: a copy of its machine reports to the witness`,
-        "Find the clone or restored copy and shut it down. This fault clears 90 s after its last report.",
-      ),
-    ),
-    ...(refusal !== undefined
-      ? [problem(`the witness refuses ${from.node}: ${refusal}`, advice)]
-      : // A quarantined witness was reached, whatever the node's last attempt reports.
-        uplink === "unreachable" && state !== "quarantined"
-        ? [problem(`${from.node} cannot reach the witness: ${reason}`, advice)]
-        : state === "ok"
-          ? []
-          : [reason === "no-pin" ? unpinned : problem(`the witness is ${state}`, advice)]),
+    ...(witness.memo_refused ? [problemOf({ code: "memo-refused" }, from)] : []),
+    ...(expiry === undefined ? [] : [problemOf({ code: "certificate-expiring", detail: expiry })]),
+    ...(reason === restored ? [problemOf({ code: "witness-restored", remedy: advice })] : []),
+    ...copies.map((name) => problemOf({ code: "node-copied", node: name })),
+    ...unusable(),
     ...others.map(({ name }) => problemOf({ code: "no-uplink", node: name })),
     ...refused.map((name) => problemOf({ code: "refused-by-witness", node: name })),
   ]

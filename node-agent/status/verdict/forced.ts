@@ -2,6 +2,7 @@
 
 import { type Advice, command, fixOf, remedy } from "../../../protocol/remedy.ts"
 import type { NodeStatus } from "../report/status.ts"
+import { problemOf } from "./problems/catalogue.ts"
 import type { Problem } from "./verdict.ts"
 
 export function forceWarning({ node, services }: NodeStatus, off: readonly string[]): readonly string[] {
@@ -25,14 +26,8 @@ export function forceWarning({ node, services }: NodeStatus, off: readonly strin
 export function forcedFaults({ forced, services }: NodeStatus): readonly Problem[] {
   if (forced === undefined) return []
   const { node, here, off } = forced
-  const text = `quorum is forced on ${node}${off === undefined ? "" : `, without ${off.join(", ")}`}`
-  const fix = here
-    ? `Bring the missing voters back. Repair the network to ${node} before you power a node on.`
-    : `Repair the network to ${node}. The forced quorum ends when enough voters reach it.`
-  const isTwice = !here && services.some(({ state }) => state === "running")
-  return [
-    { text: isTwice ? `${text}, so the services here may be running twice` : text, fix, critical: true },
-  ]
+  const mayRunTwice = !here && services.some(({ state }) => state === "running")
+  return [problemOf({ code: "quorum-forced", node, off, isHere: here, mayRunTwice })]
 }
 
 /** Adds the command to the advice for a lost quorum or ticket, if it would be accepted. */

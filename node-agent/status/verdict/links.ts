@@ -1,9 +1,8 @@
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
-import { command, remedy } from "../../../protocol/remedy.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
 import type { StatusAnswer } from "../report/answer.ts"
-import { problemOf } from "./findings.ts"
 import { unknownBecause } from "./next-failure.ts"
+import { problemOf } from "./problems/catalogue.ts"
 import { flappingFaults, unheardFault } from "./ring-faults.ts"
 import type { NextFailure, Problem } from "./verdict.ts"
 
@@ -13,11 +12,6 @@ type Peer = Status["peers"][number]
 export function ringKeyProblem(node: string, from: Viewpoint = onThisNode): Problem {
   return problemOf({ code: "other-ring-key", node, self: from.node })
 }
-
-export const spareAdvice = {
-  hangs: remedy`Repair the disk or the path to it. For the kernel's messages: ${command("journalctl -k")}`,
-  slow: { fix: "Use a faster disk, or raise lease_ms and retransmit_ms, which raises the limit." },
-} as const
 
 export function linkFaults(answer: StatusAnswer, from: Viewpoint = onThisNode): readonly Problem[] {
   const { peers, sites, flapping = [] } = answer.status
@@ -34,10 +28,7 @@ export function linkFaults(answer: StatusAnswer, from: Viewpoint = onThisNode): 
     ...silent.flatMap(({ name }) =>
       orElse(
         peers.filter(({ site }) => site === name).flatMap((peer) => whyUnheard(answer, peer, from)),
-        {
-          text: `site ${name} is silent`,
-          ...remedy`Check its power and the network between the sites: ${command(`quorumbeat ping ${peers.find(({ site }) => site === name)?.name}`)}`,
-        },
+        problemOf({ code: "site-silent", site: name, peer: peers.find(({ site }) => site === name)?.name }),
       ),
     ),
     ...hiddenFaults(answer, from),
@@ -60,10 +51,15 @@ function whyUnheard(answer: StatusAnswer, peer: Peer, from: Viewpoint): readonly
 function wrongAddresses({ host }: StatusAnswer, { id, name }: Peer, onLink?: number): readonly Problem[] {
   return (host.foreign_senders ?? [])
     .filter(({ node, link }) => node === id && (onLink === undefined || link === onLink))
-    .map(({ link, address, expected }) => ({
-      text: `datagrams of node ${name} arrive from ${address} instead of ${expected}, and are discarded`,
-      fix: `Make the NAT or the route send them from ${expected}. If the new address is intended, change ${link === "wan" ? "wan" : "links"} of ${name} in cluster.toml.`,
-    }))
+    .map(({ link, address, expected }) =>
+      problemOf({
+        code: "wrong-address",
+        node: name,
+        link: link === "wan" ? link : link + 1,
+        address,
+        expected,
+      }),
+    )
 }
 
 function downLinks(answer: StatusAnswer, peer: Peer): readonly Problem[] {
@@ -84,10 +80,13 @@ function hiddenFaults({ status, host }: StatusAnswer, from: Viewpoint): readonly
   const disks = (host.spare_links ?? []).flatMap(({ link, address, trouble }) =>
     trouble === undefined
       ? []
-      : {
-          text: `link ${link + 1}, ${address}: ${trouble.text}`,
-          ...spareAdvice[trouble.kind],
-        },
+      : problemOf({
+          code: "disk-link-fault",
+          link: link + 1,
+          address,
+          cause: trouble.kind,
+          detail: trouble.text,
+        }),
   )
   return [
     ...status.peers.flatMap((peer) => blackHoles(status, peer)),
@@ -109,21 +108,14 @@ function siteFaults(
 ): readonly Problem[] {
   const { name, configuration_version: version = 0 } = site
   const own = configuration.version
-  const [older, newer] = version < own ? [name, node.site] : [node.site, name]
   const differs =
     version === own
-      ? {
-          text: `site ${name} has a different configuration than ${from.site}, with the same version ${own}`,
-          ...remedy`If each site has accepted a change of its own, give the right file version ${String(own + 1)}, and apply it at the site that has it: ${command("quorumbeat config apply FILE")}. If a file was edited by hand, copy the right one to the nodes of the other site, and restart their agents.`,
-        }
-      : {
-          text: `site ${name} has configuration version ${version}, and ${from.site} has version ${own}`,
-          ...remedy`Site ${older} gets a change of config apply automatically; to find what blocks it: ${command("quorumbeat doctor --only path-mtu")}. If the file was edited by hand, copy cluster.toml from site ${newer} to its nodes, and restart their agents.`,
-        }
-  const unheard = {
-    text: `site ${name} does not hear ${from.site}`,
-    ...remedy`Check the firewalls and the NAT in that direction. For the cause, run at site ${name}: ${command("quorumbeat status")}`,
-  }
+      ? problemOf({ code: "site-configuration-differs", site: name, version }, from)
+      : problemOf(
+          { code: "site-version-differs", site: name, version, ownSite: node.site, ownVersion: own },
+          from,
+        )
+  const unheard = problemOf({ code: "site-does-not-hear", site: name }, from)
   return [
     ...(site.configuration_differs === true ? [differs] : []),
     ...(site.hears_this_site === false ? [unheard] : []),

@@ -1,9 +1,10 @@
 /** Whether a node's machine suits the profile `fast` (SPEC H10). The core rates its links (T20). */
 import { tickObstacle } from "../../../protocol/configuration/profiles.ts"
 import type { StatusAnswer } from "../report/answer.ts"
+import { problemOf } from "./problems/catalogue.ts"
 import type { Problem } from "./verdict.ts"
 
-type Obstacle = Problem & { readonly fix: string }
+type Obstacle = { readonly text: string; readonly fix: string }
 
 /** What the node lacks, whichever profile it runs now. */
 export function obstaclesToFast({ status, host }: StatusAnswer): readonly Obstacle[] {
@@ -19,10 +20,9 @@ export function obstaclesToFast({ status, host }: StatusAnswer): readonly Obstac
   ]
 }
 
-export function profileFaults(answer: StatusAnswer): readonly Obstacle[] {
+export function profileFaults(answer: StatusAnswer): readonly Problem[] {
   if (answer.status.configuration.profile !== "fast") return []
-  return obstaclesToFast(answer).map(({ text, fix }) => ({
-    text: `the profile fast may interrupt healthy services: ${text}`,
-    fix: `${fix}, or use the profile industrial.`,
-  }))
+  return obstaclesToFast(answer).map(({ text, fix }) =>
+    problemOf({ code: "profile-unsuited", detail: text, step: fix }),
+  )
 }

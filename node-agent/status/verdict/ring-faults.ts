@@ -1,29 +1,14 @@
 /** Nodes that keep breaking the ring, or that are up and cannot join it. */
 
-import { command, remedy } from "../../../protocol/remedy.ts"
 import type { FlappingNode } from "../report/ring-trouble.ts"
 import type { NodeStatus } from "../report/status.ts"
-import { oneWayAdvice } from "./advice/advice.ts"
-import { problemOf } from "./findings.ts"
+import { problemOf } from "./problems/catalogue.ts"
 import type { Problem } from "./verdict.ts"
 
 export function flappingFaults(status: NodeStatus): readonly Problem[] {
-  return (status.flapping ?? []).map((each) => {
-    const { node, peers, held, either_end, loss_percent } = each
-    const [peer] = peers
-    const where = either_end ? `${status.node.name} and ${peer}` : node
-    const subject = either_end ? `the connection between ${where}` : `node ${node}`
-    const kept = held ? `, and ${either_end ? `${node} ` : ""}is held out of the ring` : ""
-    const check =
-      loss_percent === undefined
-        ? `Check ${where} for a link that goes down and up, and for pauses of the machine.`
-        : `Check the cable, interface, switch port and firewall of ${where}.`
-    const back = held ? ` ${node} rejoins automatically once it answers steadily.` : ""
-    return {
-      text: `${subject} is flapping${kept}: ${causeOf(status, each)}`,
-      ...remedy`${check}${back} To measure: ${command(`quorumbeat ping ${peer}`)}`,
-    }
-  })
+  return (status.flapping ?? []).map((each) =>
+    problemOf({ code: "node-flapping", ...each, self: status.node.name, detail: causeOf(status, each) }),
+  )
 }
 
 function causeOf(status: NodeStatus, { node, peers, breaks, loss_percent }: FlappingNode): string {
@@ -54,14 +39,8 @@ export function unheardFault(
     case "does-not-hear-this-node":
       return problemOf({ code: "does-not-hear", node: name, self })
     case "heard-only-by":
-      return {
-        text: `node ${name} is up and reaches ${unheard.nodes.join(", ")}, but ${self} does not hear it`,
-        ...oneWayAdvice(self, name),
-      }
+      return problemOf({ code: "heard-by-others", node: name, self, others: unheard.nodes })
     case "does-not-reach":
-      return {
-        text: `node ${name} is up, but frames between it and ${unheard.nodes.join(", ")} do not arrive`,
-        ...remedy`To see in which direction, on ${unheard.nodes[0]}: ${command("quorumbeat status")}`,
-      }
+      return problemOf({ code: "does-not-reach", node: name, others: unheard.nodes })
   }
 }

@@ -6,7 +6,8 @@ import { type Advice, command, fixOf, remedy } from "../../../protocol/remedy.ts
 import type { SiteLoss } from "../../core/service/replicas/site-loss.ts"
 import type { NodeStatus, ServiceEntry } from "../report/status.ts"
 import { onlineCommands } from "./advice/advice.ts"
-import type { Problem, Verdict } from "./verdict.ts"
+import { problemOf } from "./problems/catalogue.ts"
+import type { Problem, ProblemLine, Verdict } from "./verdict.ts"
 import { duration, secondText } from "./words.ts"
 
 export const roundTrip = "each commit takes a round trip between the sites"
@@ -19,7 +20,7 @@ export function siteLossLines(
   { services }: NodeStatus,
   { kind }: Verdict,
   stress?: Stress,
-): readonly Problem[] {
+): readonly ProblemLine[] {
   if (kind === "no-rights" || kind === "hangs") return []
   return services.flatMap((service) => {
     const { name, site_loss: loss } = service
@@ -38,7 +39,13 @@ export function siteLossProblems({ services }: NodeStatus): readonly Problem[] {
   return services.flatMap((service) => {
     const { name, site_loss: loss } = service
     if (loss === undefined || !loss.synchronous || loss.outcome === "survived") return []
-    return [{ text: `service ${name}: site loss ${outcomeOf(loss)}`, ...fixOf(remedyFor(service, loss)) }]
+    return problemOf({
+      code: "site-loss",
+      service: name,
+      cause: loss.cause,
+      detail: outcomeOf(loss),
+      remedy: remedyFor(service, loss),
+    })
   })
 }
 
@@ -118,8 +125,12 @@ function remedyFor(
 
 export function stalledWrites({ name, stalled }: ServiceEntry): readonly Problem[] {
   if (stalled === undefined) return []
-  const fix = stalled.witness_counts
-    ? "Repair the link between the sites, or the connection to the witness."
-    : "Bring back another site of the ticket, or the link to it."
-  return [{ text: `writes to service ${name} are blocked: ${stalled.reason}`, fix, critical: true }]
+  return [
+    problemOf({
+      code: "writes-stalled",
+      service: name,
+      detail: stalled.reason,
+      witnessCounts: stalled.witness_counts,
+    }),
+  ]
 }

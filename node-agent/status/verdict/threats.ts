@@ -1,12 +1,13 @@
 /** Whether the next failure would be survived, from the outlook that the agent computes for each service. */
 
-import { type Advice, fixOf, remedy } from "../../../protocol/remedy.ts"
+import { type Advice, remedy } from "../../../protocol/remedy.ts"
 import type { FailureForecast } from "../../../protocol/verdict.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
 import { failoverText } from "../forecast/reasons.ts"
 import type { StatusAnswer } from "../report/answer.ts"
 import type { Threat } from "../report/outlook.ts"
 import { onlineCommands } from "./advice/advice.ts"
+import { problemOf } from "./problems/catalogue.ts"
 import type { Problem, Verdict } from "./verdict.ts"
 
 type Status = StatusAnswer["status"]
@@ -92,25 +93,28 @@ function linesOf(
   status: Status,
   all: readonly (Threat & { readonly service: string })[],
 ): readonly Problem[] {
-  const lines = new Map<string, Threat & { readonly services: Set<string> }>()
+  const lines = new Map<string, Threat & { readonly losses: string[]; readonly services: Set<string> }>()
   for (const threat of all) {
     const { service, reason } = threat
     const same = all.filter((each) => each.service === service && each.reason === reason)
-    const loss = same.map((each) => each.loss).join(" or ")
-    const line = lines.get(`${loss}: ${reason}`) ?? { ...threat, loss, services: new Set() }
+    const losses = same.map((each) => each.loss)
+    const key = JSON.stringify([losses, reason])
+    const line = lines.get(key) ?? { ...threat, losses, services: new Set() }
     line.services.add(service)
-    lines.set(`${loss}: ${reason}`, line)
+    lines.set(key, line)
   }
-  return [...lines.values()].map(({ loss, reason, services, standby, loses_writes }) => ({
-    text: `if ${loss} is lost, ${[...services].join(", ")} ${verbFor(services.size, loses_writes)}: ${reason}`,
-    // Only an operator ends a standby. Other threats end with the fault behind them, which has its own line.
-    ...fixOf(standby && onlineAdvice(status, standby)),
-  }))
-}
-
-function verbFor(services: number, losesWrites: Threat["loses_writes"]): string {
-  if (losesWrites) return services === 1 ? "fails over" : "fail over"
-  return services === 1 ? "stops" : "stop"
+  return [...lines.values()].map(({ losses, reason, services, standby, loses_writes }) =>
+    problemOf({
+      code: "threat",
+      losses,
+      services: [...services],
+      reason,
+      losesWrites: loses_writes === true,
+      isByStandby: standby !== undefined,
+      // Only an operator ends a standby. Other threats end with the fault behind them.
+      remedy: standby && onlineAdvice(status, standby),
+    }),
+  )
 }
 
 /** The nodes of one threat are at one site, and only that site accepts the command. */

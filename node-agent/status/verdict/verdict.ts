@@ -5,17 +5,16 @@
  */
 
 import { remedyIn } from "../../../protocol/released-texts.ts"
-import { type Advice, command, fixOf, type Remedy, remedy } from "../../../protocol/remedy.ts"
+import { type Advice, command, type Remedy, remedy } from "../../../protocol/remedy.ts"
 import type { Outcome, VerdictSummary } from "../../../protocol/verdict.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
-import { holdText, type StartHold } from "../../core/step/start-hold.ts"
 import type { StatusAnswer } from "../report/answer.ts"
 import { logAdvice, unableAdvice } from "./advice/advice.ts"
 import { faultsIn } from "./faults.ts"
-import { type ClusterFinding, problemOf } from "./findings.ts"
 import { withForceAdvice } from "./forced.ts"
 import { doubtBetweenSites, withLinkDoubts } from "./links.ts"
 import { nextFailureOf, unknownBecause, withLeaseWarning } from "./next-failure.ts"
+import { type ClusterFinding, problemOf } from "./problems/catalogue.ts"
 import { adviceForFlaws } from "./services/copies.ts"
 import { siteLossProblems } from "./site-loss.ts"
 import { threatsIn } from "./threats.ts"
@@ -25,15 +24,19 @@ import { shownReason } from "./words.ts"
 /** Exit statuses of `quorumbeat status`. */
 export const verdictStatus = { healthy: 0, degraded: 1, "no-rights": 2, hangs: 3 } as const
 
-export interface Problem {
+/** A sentence with its advice. */
+export interface ProblemLine {
   readonly text: string
   /** A command or other advice; undefined if the text includes it, or the problem clears automatically. */
   readonly fix: string | undefined
   readonly commands?: Remedy["commands"]
+}
+
+export interface Problem extends ProblemLine {
   /** A fault of a running service that pages as critical, such as blocked writes. */
   readonly critical?: true
-  /** The problem as data, if displays join it with others of its kind. */
-  readonly finding?: ClusterFinding
+  /** Its code in the catalogue, and its data. */
+  readonly finding: ClusterFinding
 }
 
 export interface NextFailure {
@@ -66,22 +69,15 @@ export interface Verdict extends VerdictSummary {
 /** Age in ms from which the real-time process is considered to hang. A status arrives every second. */
 const ageMax = 5_000
 
-const holdAdvice: Readonly<Record<StartHold["kind"], Advice>> = {
-  "other-machine": remedy`If this machine is a copy, stop its agent. If the node has moved here permanently: ${command("quorumbeat node adopt --yes")}`,
-  "no-ring-address":
-    "If this machine is a copy, stop its agent. If its cluster.toml is outdated, copy that from another node and restart the agent. Otherwise bring up one of the addresses; the agent then continues.",
-}
-
 export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdict {
   const { age_ms, status } = answer
   const nothing = { not_running: [], threats: [], limits: [], site_loss: [], standby_site: [] }
   if (age_ms > ageMax || (answer.overdue === true && age_ms > rightsLastFor(status))) {
-    const text = `the real-time process has not reported for ${age_ms} ms`
     return {
       kind: "hangs",
       state: "hangs",
       ...nothing,
-      faults: [{ text, ...remedy`Read ${command("journalctl -u quorumbeat")}, then restart the agent.` }],
+      faults: [problemOf({ code: "agent-hangs", ageMs: age_ms })],
       next_failure: unknownBecause("the status is out of date"),
       services: status.services.map(({ name }) => ({ name, runs: "unknown" })),
     }
@@ -95,26 +91,17 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
     services,
     next_failure: unknownBecause(`services may not run on ${from.node}`),
   })
-  if (status.start_hold !== undefined) {
-    const fault = { text: holdText(status.start_hold), ...fixOf(holdAdvice[status.start_hold.kind]) }
-    return noRights(fault)
-  }
-  if (seemsRemoved(status))
-    return noRights({
-      text: `the witness refuses ${from.node}: unknown-key, and the rest of the cluster does not answer`,
-      ...removedAdvice,
-    })
-  if (status.membership !== "operational") {
-    const text = `membership is ${status.membership}`
-    return noRights({ text, fix: undefined }, ...faultsIn(answer, from))
-  }
+  if (status.start_hold !== undefined)
+    return noRights(problemOf({ code: "start-held", hold: status.start_hold }))
+  if (seemsRemoved(status)) return noRights(problemOf({ code: "seems-removed" }, from))
+  if (status.membership !== "operational")
+    return noRights(problemOf({ code: "no-ring", membership: status.membership }), ...faultsIn(answer, from))
   if (!status.rights.voice.held) {
     // The refusal is listed as a separate fault, with the right advice.
     const { reason } = status.witness
     const isRefused = ["refused:counter-not-rising", "node-runs-elsewhere", "restored"].includes(reason ?? "")
     const fix = isRefused ? undefined : withForceAdvice(status, quorumAdvice(status.rights.voice))
-    const text = `this membership has no quorum, so nothing may run ${from.here}`
-    return noRights({ text, ...fixOf(fix) }, ...faultsIn(answer, from))
+    return noRights(problemOf({ code: "no-quorum", remedy: fix }, from), ...faultsIn(answer, from))
   }
   const isForced = status.forced?.here === true
   const found = {
@@ -138,8 +125,6 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
   const next = withLinkDoubts(nextFailureOf(status, found), answer)
   return { kind, state, ...found, next_failure: withLeaseWarning(next, status) }
 }
-
-const removedAdvice = remedy`This node was probably removed. Run ${command("quorumbeat status")} on a node that runs the services. If that does not list this node, uninstall Quorumbeat here.`
 
 /** All other faults of such a node follow from its removal, and their advice would mislead. */
 function seemsRemoved({ witness, rights, sites, peers, node }: StatusAnswer["status"]): boolean {
@@ -180,14 +165,14 @@ type Service = StatusAnswer["status"]["services"][number]
 
 function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
   return [
-    ...lostTickets(status).map(({ ticket, holder }) => ({
-      text:
+    ...lostTickets(status).map(({ ticket, holder }) =>
+      problemOf({
+        code: "ticket-lost",
+        ticket,
+        holder,
         // Two silent sites may be a majority, without the witness.
-        holder === undefined && status.sites.filter(({ state }) => state === "silent").length < 2
-          ? `no site holds ticket ${ticket}, so its services are not running anywhere`
-          : `no site is known to hold ticket ${ticket}, so its services may not be running anywhere`,
-      ...fixOf(
-        status.sites.some(({ state }) => state === "silent")
+        isCertain: holder === undefined && status.sites.filter(({ state }) => state === "silent").length < 2,
+        remedy: status.sites.some(({ state }) => state === "silent")
           ? withForceAdvice(status, adviceWhileSilent(status, ticket))
           : adviceAmongReachable(
               status,
@@ -195,21 +180,22 @@ function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
                 (each) => each.ticket === ticket && dataReasons.includes(each.reason_code),
               ),
             ),
-      ),
-    })),
+      }),
+    ),
     ...status.services.flatMap(({ name, at_holder: there }) =>
       there?.state === "down" ? problemOf({ code: "down-at-site", service: name, site: there.site }) : [],
     ),
     ...status.services.flatMap((service) => {
       const down = primaryDownIn(service)
-      const where = service.at_holder ? `at site ${service.at_holder.site}` : `on ${service.owner}`
       if (down !== undefined)
-        return [
-          {
-            text: `service ${service.name} ${where}: ${down.text}`,
-            ...fixOf(down.fix && remedyIn(down.fix)),
-          },
-        ]
+        return problemOf({
+          code: "primary-down",
+          service: service.name,
+          node: service.owner,
+          site: service.at_holder?.site,
+          detail: down.text,
+          remedy: down.fix && remedyIn(down.fix),
+        })
       const outage = outageOf(service)
       return outage === undefined ? [] : problemOf({ ...outage, remedy: remedyFor(service, status) })
     }),
@@ -230,7 +216,7 @@ function outageOf(service: Service): (ClusterFinding & { readonly code: "not-run
 
 /** Whether the verdict already gives the reason why the service is not running. */
 export function explainsOutage({ not_running }: Verdict, service: string): boolean {
-  return not_running.some(({ finding }) => finding?.code === "not-running" && finding.service === service)
+  return not_running.some(({ finding }) => finding.code === "not-running" && finding.service === service)
 }
 
 /** Why a site does not claim the ticket of a service with replicas. */

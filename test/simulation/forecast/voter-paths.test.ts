@@ -55,12 +55,12 @@ test.each([1, 2])("[W25] a gateway pair says before and after the loss of n%i wh
   const problem = { text: expect.stringContaining(text), fix: expect.stringContaining("third node") }
   for (const id of [1, 2])
     expect(lossIn(world, id, `n${lost}`)).toMatchObject({ outcome: "not-survived", reason: problem.text })
-  expect(verdictIn(world, left).faults).toContainEqual(problem)
+  expect(verdictIn(world, left).faults).toContainEqual(expect.objectContaining(problem))
   outlastLease(world)
   world.powerOff(lost)
   world.run(20_000)
   expect(world.active("ledger")).toEqual([])
-  expect(verdictIn(world, left).faults).toContainEqual(problem)
+  expect(verdictIn(world, left).faults).toContainEqual(expect.objectContaining(problem))
 })
 
 test("[W25] with drawn routes, the forecast for the loss of a node comes true", () => {

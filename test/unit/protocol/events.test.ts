@@ -1,5 +1,6 @@
 /** The catalogue of events. `RECORD=1` writes its table into docs/reference/alerts.md. */
 import { expect, it } from "vitest"
+import { problems } from "../../../node-agent/status/verdict/problems/catalogue.ts"
 import { type CatalogueEntry, catalogue, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { eventSentence } from "../../../protocol/events/display.ts"
 import { wallTime } from "../../../protocol/units.ts"
@@ -13,20 +14,24 @@ it("docs/reference/alerts.md has the table of incidents", () => {
   expectGenerated("docs/reference/alerts.md", "incidents", table)
 })
 
+const delayText = (ms: number): string => (ms < 3_600_000 ? `${ms / 1_000} s` : `${ms / 3_600_000} h`)
+
 function rowsOf(kind: string, entry: CatalogueEntry): readonly (readonly string[])[] {
   if (entry.effect !== "opens" && entry.effect !== "happens") return []
   const { severity, noun, title, advice, manual } = entry
-  const after =
-    entry.effect === "happens" ? "one-off" : entry.forMs === 0 ? "0 s" : `${entry.forMs / 1_000} s`
+  const after = entry.effect === "happens" ? "one-off" : delayText(entry.forMs)
   const more = manual === undefined ? "" : ` [Details](../${manual})`
   return [[`\`${kind}\``, severity, `${noun} ${title}`, after, `${advice}${more}`]]
 }
 
-it("every condition has an event that ends it, and only conditions are ended", () => {
+it("every condition ends by an event or with its problem, and only conditions are ended", () => {
   const entries = Object.entries(catalogue)
   const ended = entries.flatMap(([, entry]) => (entry.effect === "ends" ? entry.ends : []))
   const conditions = entries.flatMap(([kind, { effect }]) => (effect === "opens" ? [kind] : []))
-  expect(new Set(ended)).toEqual(new Set(conditions))
+  const listed = Object.values(problems)
+    .flatMap(({ paging }) => paging.kinds)
+    .filter((kind) => catalogue[kind].effect === "opens")
+  expect(new Set([...ended, ...listed])).toEqual(new Set(conditions))
 })
 
 it("an end has the noun of its condition, because incidents are found by noun and subject", () => {

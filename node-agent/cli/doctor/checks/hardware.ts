@@ -157,7 +157,7 @@ export const hardwareChecks: readonly Check[] = [
         ? []
         : withAgent(machine, (agent) =>
             faultsOr(
-              profileFaults(agent).map(({ text, fix }) => fail(text, fix)),
+              profileFaults(agent).map(({ text, fix = "" }) => fail(text, fix)),
               "SCHED_FIFO and the kernel's tick rate suit the profile fast",
             ),
           ),

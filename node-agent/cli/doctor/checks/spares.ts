@@ -1,7 +1,7 @@
 /** Serial lines and shared disks. */
 import { isSpareText, linksOf } from "../../../../protocol/configuration/spare-links.ts"
 import type { StatusAnswer } from "../../../status/report/answer.ts"
-import { spareAdvice } from "../../../status/verdict/links.ts"
+import { spareAdvice } from "../../../status/verdict/advice/advice.ts"
 import { type Check, type Finding, fail, faultsOr, unknown, warn, withAgent } from "../check.ts"
 
 export const spareChecks: readonly Check[] = [

@@ -1,6 +1,6 @@
 /** Checks that the path to a voter does not depend on what the vote protects (SPEC W25). */
 import { CommandFailure } from "../../../host/output.ts"
-import { pathRemedy } from "../../../status/verdict/faults.ts"
+import { pathRemedy } from "../../../status/verdict/advice/advice.ts"
 import { type Check, type Finding, fail, faultsOr, unknown, warn, withAgent } from "../check.ts"
 import type { Machine } from "../machine.ts"
 

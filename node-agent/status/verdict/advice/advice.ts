@@ -1,4 +1,5 @@
 /** Advice for reasons in the status. Separate from `explain.ts`, which loads the whole core. */
+import type { Destination } from "../../../../protocol/frames/paths.ts"
 import { command, type Remedy, remedy } from "../../../../protocol/remedy.ts"
 import { partsOf } from "../../../core/quorum/witness-trouble.ts"
 import { type Explanation, unable } from "./reasons.ts"
@@ -46,3 +47,16 @@ export function onlineCommands(nodes: readonly string[]): Remedy {
   const commands = nodes.map((node) => `quorumbeat node online ${node}`)
   return { fix: commands.join("; "), commands }
 }
+
+export function pathRemedy(to: Destination): string {
+  if (to === "name-servers")
+    return "Add a name server that does not depend on the cluster. Otherwise only the witness's last known address is left."
+  return to === "witness"
+    ? "Give each node its own address and route to the witness, run a witness on another machine in the LAN, or add a third node."
+    : `Give each node a route to ${to} that needs no virtual IP and no other node.`
+}
+
+export const spareAdvice = {
+  hangs: remedy`Repair the disk or the path to it. For the kernel's messages: ${command("journalctl -k")}`,
+  slow: { fix: "Use a faster disk, or raise lease_ms and retransmit_ms, which raises the limit." },
+} as const

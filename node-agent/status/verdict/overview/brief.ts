@@ -7,7 +7,7 @@ import type { Problem, Verdict as Shown } from "../../../../worker/portable/dash
 import { conditionOfState } from "../../../../worker/portable/dashboard/overview.ts"
 import type { StatusAnswer } from "../../report/answer.ts"
 import type { NodeStatus } from "../../report/status.ts"
-import { joinedProblems } from "../findings.ts"
+import { joinedProblems } from "../problems/joined.ts"
 import { doubtsIn } from "../threats.ts"
 import type { Verdict } from "../verdict.ts"
 import { lostTickets, standbyLines } from "../whereabouts.ts"

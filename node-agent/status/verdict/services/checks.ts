@@ -1,14 +1,12 @@
 /** Health checks that do not pass (SPEC CK9). */
 import type { CheckStatus } from "../../../core/service/checks/status.ts"
 import type { NodeStatus } from "../../report/status.ts"
+import { problemOf } from "../problems/catalogue.ts"
 import type { Problem } from "../verdict.ts"
 
 export function checkProblems({ checks = [] }: NodeStatus): readonly Problem[] {
   return checks.flatMap(({ name, results }) =>
-    findingsOf({ name, results: results.filter(({ expected }) => expected) }).map(({ text, isFailing }) => ({
-      text,
-      fix: isFailing ? "Repair what the check looks at. It passes again automatically." : undefined,
-    })),
+    findingsOf({ name, results: results.filter(({ expected }) => expected) }),
   )
 }
 
@@ -24,12 +22,10 @@ export function checkLines({ checks = [] }: NodeStatus, service: string): readon
 function findingsOf({ name, results }: Pick<CheckStatus, "name" | "results">) {
   const unpassed = results.filter(({ state }) => state !== "passing")
   return [...Map.groupBy(unpassed, ({ state, output }) => `${state} ${output}`).values()].map((same) => {
-    const nodes = same.map(({ node }) => node).join(", ")
+    const nodes = same.map(({ node }) => node)
     const { state, output } = same[0] ?? {}
-    const isFailing = state === "failing"
-    const text = isFailing
-      ? `check ${name} fails on ${nodes}${output ? `: ${output}` : ""}`
-      : `check ${name} has not passed on ${nodes} yet`
-    return { text, isFailing }
+    return state === "failing"
+      ? problemOf({ code: "check-failing", check: name, nodes, output })
+      : problemOf({ code: "check-pending", check: name, nodes })
   })
 }

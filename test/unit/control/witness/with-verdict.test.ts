@@ -34,7 +34,7 @@ const judging = (faults: readonly string[]): Verdict => ({
   kind: "degraded",
   limits: [],
   ...{ state: "degraded", services: [], not_running: [], threats: [], site_loss: [], standby_site: [] },
-  faults: faults.map((text) => ({ text, fix: text })),
+  faults: faults.map((text) => ({ text, fix: text, finding: { code: "no-quorum" } })),
   next_failure: { outcome: "survived", text: "survived", details: [] },
 })
 

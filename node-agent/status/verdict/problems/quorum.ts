@@ -1,0 +1,84 @@
+/** Problems with the right to run services: membership, quorum and tickets. */
+import { type Advice, command, remedy } from "../../../../protocol/remedy.ts"
+import { holdText, type StartHold } from "../../../core/step/start-hold.ts"
+import { type Advised, entry, givenRemedy, noIncident, type OfNode, pages, pagesOneOf } from "./entry.ts"
+import { nodeTarget, ofOtherSite, thisNode, thisSite } from "./targets.ts"
+
+const holdAdvice: Readonly<Record<StartHold["kind"], Advice>> = {
+  "other-machine": remedy`If this machine is a copy, stop its agent. If the node has moved here permanently: ${command("quorumbeat node adopt --yes")}`,
+  "no-ring-address":
+    "If this machine is a copy, stop its agent. If its cluster.toml is outdated, copy that from another node and restart the agent. Otherwise bring up one of the addresses; the agent then continues.",
+}
+
+export const quorumProblems = {
+  "agent-hangs": entry<{ ageMs: number }>({
+    means: "The real-time process does not report.",
+    severity: "outage",
+    text: ({ ageMs }) => `the real-time process has not reported for ${ageMs} ms`,
+    fix: () => remedy`Read ${command("journalctl -u quorumbeat")}, then restart the agent.`,
+    paging: pages("node-down", thisNode),
+  }),
+  "start-held": entry<{ hold: StartHold }>({
+    means: "The agent waits, because its machine may be a copy.",
+    severity: "outage",
+    text: ({ hold }) => holdText(hold),
+    fix: ({ hold }) => holdAdvice[hold.kind],
+    paging: pages("node-down", thisNode),
+  }),
+  "seems-removed": entry({
+    means: "The node was probably removed from the cluster.",
+    severity: "outage",
+    text: (_, from) =>
+      `the witness refuses ${from.node}: unknown-key, and the rest of the cluster does not answer`,
+    fix: () =>
+      remedy`This node was probably removed. Run ${command("quorumbeat status")} on a node that runs the services. If that does not list this node, uninstall Quorumbeat here.`,
+    paging: pages("witness-unreachable", thisNode),
+  }),
+  "no-ring": entry<{ membership: string }>({
+    means: "The node is forming or leaving a ring.",
+    severity: "outage",
+    text: ({ membership }) => `membership is ${membership}`,
+    paging: noIncident("because it follows from a fault of a node or link", (data, status) => ({
+      ...thisNode(data, status),
+      isPlanned: data.membership === "leaving",
+    })),
+  }),
+  "no-quorum": entry<Advised>({
+    means: "The membership has no quorum.",
+    severity: "outage",
+    text: (_, from) => `this membership has no quorum, so nothing may run ${from.here}`,
+    fix: givenRemedy,
+    paging: pages("voice-lost", thisSite),
+  }),
+  "quorum-forced": entry<
+    OfNode & { off: readonly string[] | undefined; isHere: boolean; mayRunTwice: boolean }
+  >({
+    means: "An operator has forced the quorum.",
+    severity: "critical",
+    text: ({ node, off, mayRunTwice }) => {
+      const text = `quorum is forced on ${node}${off === undefined ? "" : `, without ${off.join(", ")}`}`
+      return mayRunTwice ? `${text}, so the services here may be running twice` : text
+    },
+    fix: ({ isHere, node }) =>
+      isHere
+        ? `Bring the missing voters back. Repair the network to ${node} before you power a node on.`
+        : `Repair the network to ${node}. The forced quorum ends when enough voters reach it.`,
+    paging: pagesOneOf(
+      ["quorum-forced"],
+      (data, status) => ({ ...nodeTarget("quorum-forced", data, status), subject: status.node.site }),
+      ofOtherSite,
+    ),
+  }),
+  "ticket-lost": entry<Advised & { ticket: string; holder: string | undefined; isCertain: boolean }>({
+    means: "No site is known to hold a ticket.",
+    severity: "outage",
+    text: ({ isCertain, ticket }) =>
+      isCertain
+        ? `no site holds ticket ${ticket}, so its services are not running anywhere`
+        : `no site is known to hold ticket ${ticket}, so its services may not be running anywhere`,
+    fix: givenRemedy,
+    paging: pages("mandate-lost", ({ ticket, holder }, { node }) => ({
+      subject: `${ticket}/${holder ?? node.site}`,
+    })),
+  }),
+}

@@ -1,0 +1,167 @@
+/** Services that do not run, run badly, or would not survive the next failure. */
+import { command, remedy } from "../../../../protocol/remedy.ts"
+import type { NodeStatus } from "../../report/status.ts"
+import { logAdvice, unableAdvice } from "../advice/advice.ts"
+import {
+  type Advised,
+  type Detailed,
+  entry,
+  givenRemedy,
+  noIncident,
+  type OfNode,
+  type OfService,
+  type OfSite,
+  pagesOneOf,
+  type Target,
+} from "./entry.ts"
+import {
+  isUnderMaintenance,
+  pagesForService,
+  reportedThere,
+  serviceIn,
+  serviceTarget,
+  theService,
+} from "./targets.ts"
+
+/** With `isJoined`, `service` names several services. */
+type Outage = OfService & { isJoined?: true }
+type Hindered = OfService & OfNode & Detailed & { cause: string }
+type PointerFault = OfService & OfNode & Detailed & { pointer: string }
+
+const outageKinds = ["service-down", "service-blocked", "service-failed", "service-stop-failed"] as const
+type OutageKind = (typeof outageKinds)[number]
+
+const kindByState: Readonly<Record<string, OutageKind>> = {
+  down: "service-down",
+  stopped: "service-down",
+  blocked: "service-blocked",
+  failed: "service-failed",
+}
+
+export const serviceProblems = {
+  "not-running": entry<
+    Outage & Advised & { state: string; owner?: string | undefined; reason: string | undefined }
+  >({
+    means: "A service should run at this site, and does not.",
+    severity: "outage",
+    joinedBy: "service",
+    text: ({ state, owner, reason, ...outage }) =>
+      `${serviceIs(outage)} ${state}${owner ? ` on ${owner}` : ""}${reason ? `: ${reason}` : ""}`,
+    fix: givenRemedy,
+    paging: pagesOneOf(outageKinds, outageTarget, "while it starts or stops, or during planned work"),
+  }),
+  "down-at-site": entry<Outage & OfSite>({
+    means: "A service is down at the site that holds its ticket.",
+    severity: "outage",
+    joinedBy: "service",
+    text: (outage) => `${serviceIs(outage)} down at site ${outage.site}`,
+    fix: ({ site }) => remedy`At site ${site}: ${command("quorumbeat status")}`,
+    paging: noIncident(reportedThere, theService),
+  }),
+  "pending-at-site": entry<OfService & OfSite>({
+    means: "Another site has not started a service yet.",
+    severity: "warning",
+    text: ({ service, site }) => `service ${service} is not running at site ${site} yet`,
+    fix: () => remedy`If this lasts, run there: ${command("quorumbeat status")}`,
+    paging: noIncident(reportedThere, theService),
+  }),
+  unable: entry<Hindered>({
+    means: "A node cannot run a service.",
+    severity: "warning",
+    joinedBy: "node",
+    text: ({ service, node, detail }) => `service ${service} cannot run on ${node}: ${detail}`,
+    fix: ({ cause }) => unableAdvice(cause),
+    paging: pagesForService("service-unable"),
+  }),
+  impaired: entry<OfService & Detailed & { node: string | undefined; cause: string }>({
+    means: "A service keeps running with a fault.",
+    severity: "warning",
+    text: ({ service, node, detail }) => `service ${service} runs on ${node}, but ${detail}`,
+    fix: ({ cause }) => unableAdvice(cause),
+    paging: pagesForService("service-impaired"),
+  }),
+  "clone-broken": entry<Hindered>({
+    means: "An instance of a clone does not run, or failed to stop.",
+    severity: "warning",
+    joinedBy: "node",
+    text: ({ service, cause, node, detail }) =>
+      `${service} ${cause === "failed" ? "has failed to stop" : "is not running"} on ${node}: ${detail || "it has not started yet"}`,
+    fix: ({ node }) => logAdvice([node]),
+    paging: pagesOneOf(
+      ["service-stop-failed", "service-unable"],
+      (data, status) =>
+        serviceTarget(
+          data.cause === "failed" ? "service-stop-failed" : data.detail ? "service-unable" : undefined,
+          data,
+          status,
+        ),
+      "in maintenance, or before its first start",
+    ),
+  }),
+  "pointer-wrong": entry<PointerFault>({
+    means: "A pointer does not lead to the running service.",
+    severity: "critical",
+    text: ({ service, node, pointer, detail }) =>
+      `service ${service} runs on ${node}, but pointer ${pointer} is not set: ${detail}`,
+    fix: pointerAdvice,
+    paging: pagesForService("pointer-wrong"),
+  }),
+  "pointer-unable": entry<PointerFault>({
+    means: "A node could not set a pointer after a failover.",
+    severity: "warning",
+    text: ({ service, node, pointer, detail }) =>
+      `clients would not follow service ${service} to ${node}, which cannot set pointer ${pointer}: ${detail}`,
+    fix: pointerAdvice,
+    paging: pagesForService("pointer-unable"),
+  }),
+  "fencing-fault": entry<OfService & Detailed>({
+    means: "The fencing of a service does not work.",
+    severity: "warning",
+    text: ({ service, detail }) => `service ${service}: ${detail}`,
+    paging: noIncident("because the gate, watchdog or fence device has its own", theService),
+  }),
+  threat: entry<
+    Advised & {
+      losses: readonly string[]
+      services: readonly string[]
+      reason: string
+      losesWrites: boolean
+      isByStandby: boolean
+    }
+  >({
+    means: "The next failure would stop a service, or lose writes.",
+    severity: "warning",
+    text: ({ losses, services, losesWrites, reason }) =>
+      `if ${losses.join(" or ")} is lost, ${services.join(", ")} ${verbFor(services.length, losesWrites)}: ${reason}`,
+    fix: givenRemedy,
+    paging: noIncident("because it follows from another problem", ({ services, isByStandby }, status) =>
+      services.map((service) => ({
+        subject: service,
+        isPlanned: isByStandby || isUnderMaintenance(status, service),
+      })),
+    ),
+  }),
+}
+
+function serviceIs({ service, isJoined }: Outage): string {
+  return isJoined ? `${service} are` : `service ${service} is`
+}
+
+function outageTarget(
+  { service, state }: OfService & { state: string },
+  status: NodeStatus,
+): Target<OutageKind> {
+  if (status.configuration.changing?.services.some((name) => name === service))
+    return { subject: service, isPlanned: true }
+  const isUnstopped = serviceIn(status, service)?.reason_code === "stop-failed"
+  return serviceTarget(isUnstopped ? "service-stop-failed" : kindByState[state], { service }, status)
+}
+
+function pointerAdvice({ node }: OfNode): string {
+  return `Read the log on ${node} and correct the cause. The agent retries automatically.`
+}
+
+function verbFor(services: number, losesWrites: boolean): string {
+  if (losesWrites) return services === 1 ? "fails over" : "fail over"
+  return services === 1 ? "stops" : "stop"
+}

@@ -1,0 +1,43 @@
+/** Incidents that no event opens or ends. They last while a site lists a problem of their kind. */
+import { millis } from "../units.ts"
+import { opens } from "./entry.ts"
+
+export const seeStatus = "Run `quorumbeat status`, which gives the reason and the next step."
+const day = millis(86_400_000)
+
+export const statusKinds = {
+  "restart-blocked": opens("warning", "node", "has an agent that will not start again", {
+    advice:
+      "Do not restart the agent or its machine yet. `quorumbeat status` there names the file to repair.",
+  }),
+  "health-port-unbound": opens("warning", "node", "cannot listen on a health port", {
+    advice: "Load balancers send no clients to this node. Free the port, or change `health_port`.",
+  }),
+  "profile-unsuited": opens("warning", "node", "does not suit its timing profile", {
+    advice: "Healthy services may be interrupted. `quorumbeat status` on that node says what it lacks.",
+  }),
+  "service-impaired": opens("warning", "service", "has a fault on one of its nodes", { advice: seeStatus }),
+  "wan-drops-frames": opens("warning", "cluster", "has a path between sites that drops large frames", {
+    advice:
+      "Raise the path's MTU to at least 1280. `quorumbeat ping NODE` finds the largest frame that passes.",
+  }),
+  "sites-disagree": opens("warning", "cluster", "has sites with different configurations", {
+    advice: seeStatus,
+  }),
+  "change-unfinished": opens("warning", "site", "has an unfinished configuration change", {
+    advice: seeStatus,
+    forMs: millis(600_000),
+  }),
+  "standby-forgotten": opens("warning", "node", "is still in standby", {
+    advice: "It takes over no service. If the work is done, run `quorumbeat node online NODE`.",
+    forMs: day,
+  }),
+  "maintenance-forgotten": opens("warning", "site", "is still in maintenance", {
+    advice: "Its services do not fail over. If the work is done, run `quorumbeat maintenance off`.",
+    forMs: day,
+  }),
+  "service-maintenance-forgotten": opens("warning", "service", "is still in maintenance", {
+    advice: "It does not fail over. If the work is done, run `quorumbeat maintenance off SERVICE`.",
+    forMs: day,
+  }),
+}
