@@ -7,7 +7,7 @@ import { editOwned, readOwned, removeOwned } from "../../../../node-agent/resour
 import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const self = { user: userInfo().uid, group: userInfo().gid, name: userInfo().username }
-const other = { user: 65_534, group: 65_534, name: "other" }
+const other = { user: self.user === 65_534 ? 65_533 : 65_534, group: 65_534, name: "other" }
 
 it("a file is edited as a whole, and created if it is missing", () => {
   const file = join(temporaryDirectory(), "settings")
