@@ -43,6 +43,7 @@ import { OwnFile, runningConfiguration } from "./own-file.ts"
 import { Clones } from "./services/clones.ts"
 import { type RunnersOptions, ServiceRunners } from "./services/runners.ts"
 import { StatusBuilder } from "./status/builder.ts"
+import { ProblemReporter } from "./status/problems.ts"
 import { TraceFile } from "./trace-file.ts"
 import { RoutedWitnessClient } from "./witness/routed-client.ts"
 import { postOf } from "./witness/with-verdict.ts"
@@ -74,6 +75,7 @@ export class Control {
   /** `undefined` if discovery is turned off. */
   readonly #responder: Responder | undefined
   readonly #statuses = new StatusBuilder()
+  readonly #problems = new ProblemReporter()
   readonly #nextSample = healthSampler(monotonicNow)
   readonly #leftovers: Promise<readonly Leftover[]>
   readonly #ownFile: OwnFile
@@ -114,6 +116,7 @@ export class Control {
               new DirectPages({
                 config,
                 file,
+                stateDirectory: setup.stateDirectory,
                 log: this.#log,
                 unusable: (reason) => this.#unusable(file, reason),
               }),
@@ -303,6 +306,7 @@ export class Control {
         void this.#openApi()
         if (this.#isConnected) this.#healthPorts.listen()
         this.#ownFile.check()
+        this.#reportProblems()
         break
       case "log":
         this.#history.log.note(message.line)
@@ -320,6 +324,7 @@ export class Control {
   #showStatus(report: StatusReport): void {
     const { status, at } = report
     this.#api.status = report
+    this.#problems.see(status, performance.now())
     this.#showEverySecond(status)
     this.#fences.see(status.peers)
     this.#hooks.see(status)
@@ -336,7 +341,19 @@ export class Control {
   #showEverySecond(status: StatusReport["status"]): void {
     this.#services.see(status)
     this.#shutdownOrder.see(status)
-    this.#pages?.see(status)
+    this.#pages?.see(status, this.#problems.direct)
+  }
+
+  #reportProblems(): void {
+    const { status } = this.#api
+    if (status === undefined) return
+    const answerOf = () => this.#api.answerTo(status)
+    try {
+      if (this.#problems.tick(answerOf, this.#active.current.config, performance.now(), wallNow()))
+        this.#send({ kind: "event", event: { kind: "problems-changed" } })
+    } catch (cause) {
+      this.#api.failed(reasonOf(cause))
+    }
   }
 
   /** Tried every second, because the socket file may have been removed, or the disk may have been full. */
@@ -403,7 +420,7 @@ export class Control {
         return void this.#fences.fence(effect.operation, effect.node)
       case "post-summary": {
         const { config } = this.#active.current
-        const summary = postOf(effect.summary, config, this.#api, wallNow())
+        const summary = this.#problems.attachTo(postOf(effect.summary, config, this.#api, wallNow()))
         return void this.#witness.post({ ...effect, summary })
       }
       case "answer-question":

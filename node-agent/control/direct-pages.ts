@@ -5,12 +5,14 @@
  * Runs in the control process, so its problems do not affect the ring. If the rules cannot be read, there are
  * no pages, but the node runs.
  */
+
 import { randomInt } from "node:crypto"
 import { lookup as systemLookup } from "node:dns"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { after, elapsed, millis, type WallTime, wallTime } from "../../protocol/units.ts"
 import { HttpClient, type Lookup } from "../host/http/http-post.ts"
 import { monotonicNow, wallNow } from "../host/kernel/clock.ts"
+import type { DirectProblems } from "../paging/listing.ts"
 import { observationOf } from "../paging/observation.ts"
 import {
   type AlertFile,
@@ -40,12 +42,15 @@ import {
 } from "../paging/pager.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 import type { Log } from "./log-writer.ts"
+import { PagesFile } from "./pages-file.ts"
 import { NodeRules } from "./receivers/node-rules.ts"
 
 export interface DirectPagesOptions {
   readonly config: ClusterConfig
   /** Alert rules with receivers and their secrets. Only its owner may read the file. */
   readonly file: string
+  /** Without it, open pages are forgotten at a restart. */
+  readonly stateDirectory?: string
   readonly log: Log
   /** Called with the reason when the file cannot be used. */
   readonly unusable: (reason: string) => void
@@ -66,7 +71,8 @@ export class DirectPages {
   readonly #http = new HttpClient({ lookup: checkedLookup })
   #config: ClusterConfig
   #file: AlertFile | undefined
-  #pager: Pager = idlePager
+  readonly #stored: PagesFile | undefined
+  #pager: Pager
   #observation: Observation | undefined
   #timer: NodeJS.Timeout | undefined
   /**
@@ -80,6 +86,9 @@ export class DirectPages {
     this.rules = new NodeRules(options)
     this.#options = options
     this.#config = options.config
+    const { stateDirectory, config } = options
+    this.#stored = stateDirectory === undefined ? undefined : new PagesFile(stateDirectory, config.name)
+    this.#pager = this.#stored?.restore() ?? idlePager
     this.#readFile()
   }
 
@@ -91,10 +100,10 @@ export class DirectPages {
   }
 
   /** To be called with each new status of the node, about once a second. */
-  see(status: NodeStatus): void {
+  see(status: NodeStatus, problems?: DirectProblems): void {
     this.#readFile()
     if (this.#file === undefined) return
-    this.#observation = observationOf(status, this.#config)
+    this.#observation = observationOf(status, this.#config, problems)
     this.#update()
   }
 
@@ -114,6 +123,7 @@ export class DirectPages {
     const pager = observe(this.#pager, this.#observation, setting, now)
     const next = takeDue(pager, receivers, setting, now)
     this.#pager = next.pager
+    void this.#stored?.keep(next.pager)
     if (pager.mode !== before) this.#options.log("warn", "direct-paging", { mode: pager.mode })
     for (const due of next.due) void this.#send(due, setting)
     clearTimeout(this.#timer)

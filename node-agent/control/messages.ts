@@ -69,6 +69,7 @@ export type ControlEvent = Extract<
       | "witness-failed"
       | "uplink-checked"
       | "certificate-checked"
+      | "problems-changed"
       | "paths-checked"
       | "control-connected"
       | "stop-requested"

@@ -1,4 +1,5 @@
 /** Converts the node's status, as shown by `quorumbeat status`, to the pager's input. Pure. */
+
 import { never } from "../../protocol/assert.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { EventKind } from "../../protocol/events/catalogue.ts"
@@ -7,9 +8,14 @@ import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
 import { newEvent } from "../../worker/portable/alerts/new-event.ts"
 import { ofNode, placed } from "../../worker/portable/alerts/places.ts"
 import type { NodeStatus } from "../status/report/status.ts"
+import type { DirectProblems } from "./listing.ts"
 import type { Observation } from "./pager.ts"
 
-export function observationOf(status: NodeStatus, config: ClusterConfig): Observation {
+export function observationOf(
+  status: NodeStatus,
+  config: ClusterConfig,
+  problems?: DirectProblems,
+): Observation {
   const { node: self, rights, events } = status
   const places = { nodes: config.nodes.map(({ id, name, site }) => ({ node: id, name, site })) }
   const node = nodeId(self.id)
@@ -22,6 +28,7 @@ export function observationOf(status: NodeStatus, config: ClusterConfig): Observ
     recoveries: recoveriesIn(status).map((event) => placed(event, places, site)),
     events: place(events),
     unstored: place(status.witness.shedding?.events ?? []),
+    ...(problems && site && { listed: { ...problems, node, site, places } }),
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Direct paging: while the witness cannot be reached, a node itself sends alerts about the events that its
- * core reports. Pure.
+ * core reports and the problems that its status shows. Pure.
  *
  * It uses the same router, outbox and ids as the witness, so a paging service merges what both send.
  *
@@ -48,6 +48,7 @@ import {
   noAlerts,
   reroute,
 } from "../../worker/portable/alerts/router.ts"
+import { type DirectListing, evidenceOf } from "./listing.ts"
 
 export interface Pager {
   readonly mode: "reachable" | "waiting" | "paging"
@@ -83,6 +84,7 @@ export interface Observation {
   readonly events: readonly PlacedEvent[]
   /** Events of any member that the witness has not stored, however old they are (SPEC A21). */
   readonly unstored?: readonly PlacedEvent[]
+  readonly listed?: DirectListing
 }
 
 /**
@@ -137,8 +139,10 @@ export function observe(
   const open = [...pager.seen.values()].filter(({ isTaken }) => !isTaken)
   const old = open.filter(({ at }) => at < known).map(({ event }) => event)
   const fresh = open.filter(({ at }) => at >= known).map(({ event }) => event)
-  const circumstances: RoutingContext = { cluster, rules, silences: [], publicUrl: undefined }
-  const silent = { ...circumstances, rules: { ...rules, receiver: [] } }
+  const evidence = evidenceOf(observation.listed, mode === "paging" ? "toPage" : "atWitness", now)
+  const bare: RoutingContext = { cluster, rules, silences: [], publicUrl: undefined }
+  const circumstances = { ...bare, evidence }
+  const silent = { ...(mode === "paging" ? bare : circumstances), rules: { ...rules, receiver: [] } }
   const follow = (state: AlertState, events: readonly PlacedEvent[], where: RoutingContext) =>
     advance(
       state,

@@ -68,7 +68,7 @@ export type Entry<Kind> = Partial<Alert<Kind>> & {
   )
 
 /** Long enough that a node which restarts twice is one incident, and short enough to resolve it promptly. */
-const clearMs = millis(30_000)
+export const clearMs = millis(30_000)
 /** How long an occurrence without an end is shown as an open incident. */
 export const lastsMs = millis(900_000)
 

@@ -32,7 +32,7 @@ import { type DeletedCluster, deletedCluster } from "./configuring.ts"
 import { clearHandover, type Handover, readHandover, storeHandover, successorIn } from "./handover.ts"
 import { type Counts, emptyMeter, type Meter, metered, withKeepalives } from "./meter.ts"
 import { newRecord, type Receipt, type WitnessRecord } from "./record.ts"
-import { conditionStateOf } from "./watch/evidence.ts"
+import { evidenceOf } from "./watch/evidence.ts"
 import { recalled } from "./watch/sites.ts"
 
 /** A cluster as this object knows it. */
@@ -333,16 +333,15 @@ export class ClusterStore {
   }
 
   #evidence({ watch }: WitnessRecord, configuration: WitnessConfiguration): Evidence {
-    return {
+    return evidenceOf(watch, configuration, {
       isEachEventNew: true,
-      standing: (condition) => conditionStateOf(condition, watch, configuration),
       isOutdated: (event) => {
         const origin = originOf(event.id)
         if (origin === undefined) return false
         const ends = this.#dependencies.tables.eventsOf(origin.node, endsOf(event.kind), event.subject)
         return ends.some((id) => isBefore(origin, originOf(id)))
       },
-    }
+    })
   }
 
   /** If `work` throws, its writes are rolled back and the copy in memory is read again. */

@@ -7,6 +7,7 @@ import type { WallTime } from "../../../protocol/units.ts"
 import { ringKey } from "../../../protocol/units.ts"
 import { sealedLists } from "../../../protocol/witness/envelope.ts"
 import type { ReportedOverview } from "../../../protocol/witness/reported-overview.ts"
+import type { ProblemReport } from "../../../protocol/witness/reported-problems.ts"
 import { encodeSummary, postBytesMax, type Summary } from "../../../protocol/witness/summaries.ts"
 import { packedOutline } from "../../host/witness/outline.ts"
 import type { StatusAnswer } from "../../status/report/answer.ts"
@@ -43,6 +44,14 @@ function withFittingLists(summary: Summary): Summary {
   const hasParts = sealedLists.some((name) => "parts" in (summary[name] ?? {}))
   if (!hasParts || Buffer.byteLength(encodeSummary(summary)) <= signedBytesMax) return summary
   return { ...summary, marks: undefined, orders: undefined }
+}
+
+/** A report that does not fit loses its sentences, and then its problems. */
+export function withProblemReport(summary: Summary, report: ProblemReport): Summary {
+  const bare = report.open.map((problem) => ({ ...problem, text: "", fix: undefined }))
+  const choices = [report, { ...report, open: bare }, { open: [], complete: false, outages: [], impact: "" }]
+  const posts = choices.map((problems) => ({ ...summary, problems }))
+  return posts.find((post) => Buffer.byteLength(encodeSummary(post)) <= signedBytesMax) ?? summary
 }
 
 export function withVerdict(

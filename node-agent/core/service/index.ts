@@ -65,6 +65,7 @@ type ServiceEvent = Exclude<
       | "witness-failed"
       | "uplink-checked"
       | "certificate-checked"
+      | "problems-changed"
       | "paths-checked"
       | "health-sampled"
       | "file-compared"

@@ -16,6 +16,7 @@ import {
   takeDue,
   withReceivers,
 } from "../../../node-agent/paging/pager.ts"
+import { restoredPager, storedPages } from "../../../node-agent/paging/stored.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import { incidentId, type PlacedEvent } from "../../../worker/portable/alerts/incident.ts"
 import type { Outcome } from "../../../worker/portable/alerts/notification.ts"
@@ -125,6 +126,23 @@ class Desk {
     }
   }
 }
+
+it("[A14] a node resolves its page after a power cut", () => {
+  const before = new Desk()
+  before.witness = "away"
+  before.events = [event("witness-unreachable")]
+  const stored = storedPages(before.run(60_000).pager, cluster)
+  const after = new Desk()
+  after.pager = restoredPager(stored) ?? idlePager
+  after.now = wallTime(start + 86_400_000)
+  after.recoveries = [event("witness-reachable")]
+  expect(after.run(60_000).sent).toEqual(["ops resolve node a2 cannot reach the witness told"])
+  expect(after.attempts[0]?.queued.notification.dedupKey).toBe(
+    before.attempts[0]?.queued.notification.dedupKey,
+  )
+  expect(storedPages(after.pager, cluster)).toBe(storedPages(idlePager, cluster))
+  expect(restoredPager(stored.slice(0, 100))).toBeUndefined()
+})
 
 describe("[A14] when a node pages", () => {
   it("never while the witness can be reached", () => {

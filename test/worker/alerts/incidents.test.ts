@@ -162,6 +162,10 @@ describe("[A6] an incident lasts as long as its cause", () => {
     await cluster.node(1).post([], report({ 1: 1, 2: 1 }, { hears: hears("b"), tickets, services: [pump] }))
     advance(60)
     await runDurableObjectAlarm(cluster.stub)
+    // An outage that was over before its page is kept for longer.
+    expect(await live(cluster)).toEqual(["service-failed service pump: clearing"])
+    advance(75)
+    await runDurableObjectAlarm(cluster.stub)
     expect(await live(cluster)).toEqual([])
   })
 

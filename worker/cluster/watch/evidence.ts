@@ -13,9 +13,11 @@ import { linkNumberIn } from "../../../protocol/released-texts.ts"
 import type { NodeId, SiteId, WallTime } from "../../../protocol/units.ts"
 import type { ReportedVerdict } from "../../../protocol/witness/reported-verdict.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
-import type { Condition, ConditionState } from "../../portable/alerts/evidence.ts"
+import type { Condition, ConditionState, Evidence } from "../../portable/alerts/evidence.ts"
 import { nameOfNode } from "../../portable/alerts/places.ts"
+import { withProblems } from "../../portable/alerts/problems.ts"
 import type { WitnessConfiguration } from "../../portable/arbiter/configuration.ts"
+import { currentLists } from "./problems.ts"
 import type { Watch } from "./sites.ts"
 
 /** The part of a site's latest report that is kept for incidents and the overview. */
@@ -56,6 +58,16 @@ export function siteReport({ node, state, verdict }: Summary, now: WallTime): Si
     verdict,
     posting: state.posting,
   }
+}
+
+/** All that the witness knows about conditions. `ofEvents` is the part that needs its stored events. */
+export function evidenceOf(
+  watch: Watch,
+  configuration: WitnessConfiguration,
+  ofEvents: Omit<Evidence, "standing">,
+): Evidence {
+  const standing = (condition: Condition): ConditionState => conditionStateOf(condition, watch, configuration)
+  return withProblems({ ...ofEvents, standing }, currentLists(watch, configuration), configuration)
 }
 
 export function conditionStateOf(

@@ -25,9 +25,11 @@ import type { PeerState, Summary } from "../../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../../portable/alerts/incident.ts"
 import { newEvent } from "../../portable/alerts/new-event.ts"
 import { nameOfNode } from "../../portable/alerts/places.ts"
+import type { ProblemList } from "../../portable/alerts/problems.ts"
 import { siteOf, type WitnessConfiguration } from "../../portable/arbiter/configuration.ts"
 import { type SiteReport, siteReport } from "./evidence.ts"
 import { type MemberWatches, noteMembers } from "./members.ts"
+import { configuredLists, noteProblems, steadyList } from "./problems.ts"
 import { noteRemovals, noteServices, type ServiceWatches } from "./services.ts"
 
 export interface SiteWatch {
@@ -76,6 +78,8 @@ export interface Watch {
   readonly reports?: Readonly<Record<string, SiteReport>> | undefined
   /** By node. Only for Corosync clusters. */
   readonly members?: MemberWatches | undefined
+  /** Missing in records from older versions. */
+  readonly problems?: readonly ProblemList[] | undefined
 }
 
 export interface Watched {
@@ -144,8 +148,9 @@ export function noteSummary(
     .flatMap((each) => reports?.[each] ?? [])
     .map((each) => each.configured)
   const services = noteRemovals(noted.services, configured, now)
+  const problems = noteProblems(configuredLists(watch, configuration), summary, { isReporting, now })
   return {
-    watch: { sites: { ...others, [summary.site]: site }, nodes, services, reports, members },
+    watch: { sites: { ...others, [summary.site]: site }, nodes, services, reports, members, problems },
     events,
   }
 }
@@ -188,7 +193,7 @@ export function checkSilence(watch: Watch, configuration: WitnessConfiguration, 
  * and is not stored. Where nodes take turns posting, the reporting node changes with each post, so the object
  * does store when it last heard from each node.
  */
-export function fingerprintOf({ sites, nodes, services, reports, members }: Watch): string {
+export function fingerprintOf({ sites, nodes, services, reports, members, problems = [] }: Watch): string {
   return JSON.stringify([
     Object.entries(sites).map(([site, { kind, speaker, voice }]) => {
       return [site, kind === "recalled" ? "heard" : kind, speaker, voice?.kind]
@@ -198,6 +203,7 @@ export function fingerprintOf({ sites, nodes, services, reports, members }: Watc
     ),
     services,
     members,
+    problems.map(steadyList),
     Object.values(reports ?? {}).map(({ at: _, verdict, ...report }) => [report, steadyPart(verdict)]),
   ])
 }

@@ -25,6 +25,19 @@ export interface Condition {
   /** When it started or recurred, oldest first. */
   readonly beginnings: readonly WallTime[]
   readonly reported?: Origin | undefined
+  readonly listedBy?: string | undefined
+}
+
+/** A problem that some status shows (`problems.ts`). */
+export interface ListedProblem {
+  /** The event that would open its incident. */
+  readonly event: PlacedEvent
+  /** Otherwise it only keeps an incident open. */
+  readonly isLasting: boolean
+  readonly remedy: string | undefined
+  /** The list that names it, and when that last arrived. */
+  readonly source: string
+  readonly at: WallTime
 }
 
 export interface Evidence {
@@ -33,6 +46,14 @@ export interface Evidence {
   readonly isOutdated: (event: PlacedEvent) => boolean
   /** Set at the witness, which gets each event once. A node that pages also replays events that were sent. */
   readonly isEachEventNew?: true
+  readonly problems?: {
+    /** By symptom. */
+    readonly open: ReadonlyMap<string, ListedProblem>
+    /** The symptoms that have recently interrupted a service. */
+    readonly outages: readonly string[]
+    /** Where the services run now. */
+    readonly impact: string | undefined
+  }
 }
 
 export const noEvidence: Evidence = { standing: () => "unknown", isOutdated: () => false }

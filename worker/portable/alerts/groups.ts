@@ -13,13 +13,15 @@
  * before then, the step sends nothing. A group exists until all its incidents have ended. If any of them was
  * sent, the resolution is sent too.
  */
+
 import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
 import { courseOf } from "./course.ts"
 import type { Evidence } from "./evidence.ts"
-import { type Incident, isFiring, isMomentary } from "./incident.ts"
+import { type Incident, isFiring, isMomentary, symptomOf } from "./incident.ts"
 import type { Notification, NotificationAction, NotifiedIncident } from "./notification.ts"
 import { groupLabels, type Target, timingsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
+import { bySameOutage, isPast } from "./same-outage.ts"
 import { holdsBack, mutedByTime, type Silence, type Suppression, suppression } from "./suppression.ts"
 
 /**
@@ -140,12 +142,20 @@ export function released(
  */
 export function checkGroup(
   group: Group,
-  incidents: ReadonlyMap<string, Incident>,
+  { incidents, beside }: Pick<View, "incidents" | "beside">,
   circumstances: RoutingContext,
   now: WallTime,
 ): CheckedGroup {
   const members = Object.keys(group.members).flatMap((id) => incidents.get(id) ?? [])
-  const view: View = { group, members, firing: members.filter(isFiring), incidents, circumstances, now }
+  const view: View = {
+    group,
+    members,
+    firing: members.filter(isFiring),
+    incidents,
+    beside,
+    circumstances,
+    now,
+  }
   return group.toldAt === undefined ? firstNotification(view) : laterNotification(view, group.toldAt)
 }
 
@@ -154,6 +164,8 @@ interface View {
   readonly members: readonly Incident[]
   readonly firing: readonly Incident[]
   readonly incidents: ReadonlyMap<string, Incident>
+  /** The other groups of the same receiver and escalation step. */
+  readonly beside: readonly Group[]
   readonly circumstances: RoutingContext
   readonly now: WallTime
 }
@@ -228,14 +240,14 @@ function notify(
   const sorted = view.members.filter(({ id }) => ids.has(id)).toSorted(byUrgency)
   const [first] = sorted
   if (first === undefined) return { group: undefined, notification: undefined, remarks }
-  const listed = sorted.slice(0, listedMax).map(notifiedIncident)
+  const listed = sorted.slice(0, listedMax).map((incident) => withState(incident, circumstances))
   const notification: Notification = {
     id: `${group.lead.slice(0, 16)}-${group.receiver}-${group.escalation}-${action}-${now.toString(36)}`,
     action,
     cluster: circumstances.cluster,
     receiver: group.receiver,
     dedupKey: `${circumstances.cluster}:${group.lead}`,
-    incidents: [notifiedIncident(first), ...listed.slice(1)],
+    incidents: [withState(first, circumstances), ...listed.slice(1)],
     omitted: sorted.length - listed.length,
     repeat,
     escalation: group.escalation,
@@ -272,17 +284,26 @@ function withoutSuppressed(view: View, of: readonly Incident[]): Selection {
   const held: Suppression[] = []
   const remarks: Remark[] = []
   const members = { ...view.group.members }
+  const { incidents, circumstances, beside: groups, now } = view
+  const suppressionOf = (incident: Incident) => suppression(incident, incidents.values(), circumstances, now)
+  const isSuppressed = (incident: Incident): boolean => suppressionOf(incident) !== undefined
+  const receiving = { groups, incidents, isSuppressed, now }
   for (const incident of of) {
     if (members[incident.id] === "explained") continue
     // The condition has ended already, so a first notification about it would be misleading.
-    const isStillNews = incident.isMissed || incident.kind === "dual-active"
+    const isStillNews =
+      incident.isMissed ||
+      (incident.isBrief && view.group.escalation === 0) ||
+      incident.kind === "dual-active"
     if (incident.phase === "clearing" && members[incident.id] === "nothing" && !isStillNews) continue
-    const found = suppression(incident, view.incidents.values(), view.circumstances, view.now)
+    const covered = members[incident.id] === "nothing" ? bySameOutage(incident, receiving) : undefined
+    const found = suppressionOf(incident) ?? covered
     if (found === undefined) {
       candidates.push(incident)
       continue
     }
-    if (found.until === undefined && isMomentary(incident)) members[incident.id] = "explained"
+    const isOver = found === covered ? isPast(incident) : isMomentary(incident)
+    if (found.until === undefined && isOver) members[incident.id] = "explained"
     held.push(found)
     remarks.push(...remarksOf(view, [incident], found.reason))
   }
@@ -301,6 +322,13 @@ function remarksOf({ group }: View, about: readonly Incident[], text: string): r
 
 function unchanged(group: Group): CheckedGroup {
   return { group, notification: undefined, remarks: [] }
+}
+
+/** Adds what the status says now: where the services run, and the remedy for this very problem. */
+function withState(incident: Incident, { evidence }: RoutingContext): NotifiedIncident {
+  const { impact, open } = evidence?.problems ?? {}
+  const remedy = open?.get(symptomOf(incident.kind, incident.subject))?.remedy
+  return { ...notifiedIncident(incident), ...(impact && { impact }), ...(remedy && { remedy }) }
 }
 
 function notifiedIncident(incident: Incident): NotifiedIncident {

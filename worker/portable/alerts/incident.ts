@@ -55,6 +55,12 @@ export interface Incident {
   readonly relapses?: readonly WallTime[] | undefined
   /** When its condition last ended. */
   readonly endedAt?: WallTime | undefined
+  /** The list of problems that names its condition (`problems.ts`). */
+  readonly listedBy?: string | undefined
+  /** Its condition has interrupted a service. */
+  readonly isOutage?: true | undefined
+  /** It is reported as already over (`brief.ts`). */
+  readonly isBrief?: true | undefined
 }
 
 /** By symptom. There is one incident at a time for each kind and subject. */

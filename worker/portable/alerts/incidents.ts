@@ -18,7 +18,9 @@
  */
 
 import { type CatalogueEntry, entryOfKind } from "../../../protocol/events/catalogue.ts"
+import { clearMs } from "../../../protocol/events/entry.ts"
 import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
+import { briefHoldMs, isOutage, lastsAt } from "./brief.ts"
 import { beginningOf } from "./course.ts"
 import { type ConditionState, type Evidence, isBefore, noEvidence, originOf } from "./evidence.ts"
 import { clearHold, flapWindowMs, recoveryTime, withBeginning } from "./flapping.ts"
@@ -75,7 +77,7 @@ export function contradicted(
     const { phase } = incident
     if (phase === "resolved") return []
     const found = standing(incident)
-    if (isMomentary(incident) && found !== "removed") return []
+    if (isMomentary(incident) && found === "restarted") return []
     const isWrong = phase === "clearing" ? found === "lasts" : found === "ended" || found === "restarted"
     return isWrong || found === "removed" ? [[symptom, incident, found] as const] : []
   })
@@ -136,6 +138,7 @@ export function resolvedBy(incident: Incident, by: string, now: WallTime): Incid
 
 /** Whether the change from `was` to `is` is the return of a condition after a recovery (SPEC A6.7). */
 export function isRelapse(was: Incident, is: Incident, now: WallTime): boolean {
+  if (was.phase === "open") return (lastsAt(is) ?? Infinity) <= now
   return was.phase === "clearing" && is.phase === "open" && (was.recoveredAt ?? Infinity) <= now
 }
 
@@ -153,7 +156,8 @@ export function relapse(was: Incident, is: Incident, { rules }: IncidentContext,
     beganAt: is.beginnings.at(-1),
     ...(forMs > 0 ? { phase: "pending", dueAt: wallTime(now + forMs) } : { openedAt: now }),
     acknowledged: undefined,
-    count: was.count + 1,
+    count: was.isBrief ? is.count : was.count + 1,
+    isBrief: undefined,
     beginnings: withBeginning(was.beginnings, now),
     relapses: withBeginning(was.relapses ?? [], now),
     notes: was.notes,
@@ -200,11 +204,14 @@ function begin(
           labels,
           reported,
           plannedUntil: planned,
-          dueAt: lasts ?? known.dueAt,
+          dueAt: known.listedBy === undefined ? (lasts ?? known.dueAt) : known.dueAt,
         })
       : incidents
   }
-  const beginnings = withBeginning(known.beginnings, now)
+  const wasResolved = known.phase === "resolved"
+  // The returns of a brief incident are one spell, and do not make it flap.
+  const isSameSpell = known.isBrief && !wasResolved
+  const beginnings = withBeginning(isSameSpell ? known.beginnings.slice(0, -1) : known.beginnings, now)
   const again = {
     ...known,
     detail,
@@ -216,10 +223,11 @@ function begin(
     count: known.count + 1,
     resolvedAt: undefined,
     isMissed: undefined,
+    listedBy: undefined,
+    ...(wasResolved && { isBrief: undefined, isOutage: undefined }),
     dueAt: lasts,
   }
   const text = `happened again (${again.count} times)`
-  const wasResolved = known.phase === "resolved"
   if (wasResolved && forMs > 0) {
     const pending: Incident = {
       ...again,
@@ -260,6 +268,9 @@ function beginCondition(
     const clearing = ended(over, rules[is.kind] ?? {}, { atLeast: missedOutageMs, now })
     return new Map(after).set(symptom, { ...clearing, recoveredAt: now, isMissed: true })
   }
+  const isUntold = was?.isBrief || was === undefined || (was.resolvedAt ?? Infinity) < signal.event.at
+  if (isUntold && isOutage(is, now))
+    return new Map(after).set(symptom, ended(is, rules[is.kind] ?? {}, { atLeast: 0, now }))
   // An incident that is still firing continues to clear.
   const past = was?.phase === "clearing" ? { ...was, count: is.count } : resolved(is, text, now)
   return new Map(after).set(symptom, past)
@@ -305,15 +316,20 @@ function ended(
   rule: KindRule,
   { atLeast, now }: { readonly atLeast: number; readonly now: WallTime },
 ): Incident {
-  const known = { ...incident, endedAt: now }
+  const known = { ...incident, endedAt: now, listedBy: undefined }
   if (known.phase === "pending") return resolved(known, "it ended before its `for` duration had passed", now)
   const entry = entryOfKind(known.kind, "warning")
-  const base = rule.clearMs ?? (entry.effect === "opens" ? entry.clearMs : 0)
-  const hold = Math.max(clearHold(known.beginnings, base, now), atLeast)
+  const base = rule.clearMs ?? (entry.effect === "opens" ? entry.clearMs : clearMs)
+  const hold = Math.max(clearHold(known.beginnings, base, now), atLeast, known.isBrief ? briefHoldMs : 0)
   if (hold === 0) return resolved(known, "it ended", now)
   const text = `ended; will be resolved if it does not recur within ${Math.round(hold / 1_000)} s`
   const recoveredAt = wallTime(now + Math.max(recoveryTime(known.relapses ?? [], base, now), atLeast))
-  const clearing: Incident = { ...known, phase: "clearing", dueAt: wallTime(now + hold), recoveredAt }
+  const clearing: Incident = {
+    ...known,
+    phase: "clearing",
+    dueAt: wallTime(now + hold),
+    recoveredAt: known.isBrief ? undefined : recoveredAt,
+  }
   return noted(clearing, text, now)
 }
 

@@ -1,11 +1,18 @@
 /** Creates an incident from its first event. Pure. */
 
-import type { CatalogueEntry } from "../../../protocol/events/catalogue.ts"
+import { type CatalogueEntry, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { Severity } from "../../../protocol/witness/summaries.ts"
 import { beginningOf } from "./course.ts"
-import { originOf } from "./evidence.ts"
-import { type Incident, incidentId, type KindRule, type Signal } from "./incident.ts"
+import { type Condition, originOf } from "./evidence.ts"
+import {
+  type Incident,
+  incidentId,
+  type KindRule,
+  type PlacedEvent,
+  type Signal,
+  symptomOf,
+} from "./incident.ts"
 
 /** Creates the incident for a new condition or one-off event. It is not open yet. */
 export function newIncident(
@@ -45,6 +52,19 @@ export function newIncident(
     notes: [],
     reported: originOf(event.id),
   }
+}
+
+/** The key of the incident that an event opens. */
+export function symptomIn(event: PlacedEvent): string {
+  return symptomOf(event.kind, conditionOf(event, event.at).subject)
+}
+
+/** The condition that an event reports, without the cost of an incident's id. */
+export function conditionOf(event: PlacedEvent, since: WallTime): Condition {
+  const { kind, severity, site = "", peer = "", node = "" } = event
+  const subject = subjectOf(entryOfKind(kind, severity), { event, cluster: "" })
+  const labels = { cluster: "", kind, severity, subject, site, peer, node }
+  return { kind, subject, labels, beginnings: [since] }
 }
 
 /** The event's subject, prefixed with its type. It distinguishes incidents of the same kind. */

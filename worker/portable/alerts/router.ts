@@ -4,8 +4,8 @@
  * page while the witness is unreachable, and `rehearsal.ts` uses it to test rules against recorded events.
  */
 
-import { entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { earliest, type WallTime } from "../../../protocol/units.ts"
+import { afterPages, nextLasting, withBriefOutages } from "./brief.ts"
 import { type Evidence, noEvidence } from "./evidence.ts"
 import {
   checkGroup,
@@ -24,7 +24,6 @@ import {
   noted,
   type PlacedEvent,
   type Signal,
-  symptomOf,
 } from "./incident.ts"
 import {
   contradicted,
@@ -37,11 +36,13 @@ import {
   relapse,
   takeSignal,
 } from "./incidents.ts"
+import { missingEvents, withListings } from "./listed.ts"
 import { newEvent } from "./new-event.ts"
-import { subjectOf } from "./new-incident.ts"
+import { symptomIn } from "./new-incident.ts"
 import type { Notification } from "./notification.ts"
 import { failingKind, failingReceivers, targetsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
+import { isPast } from "./same-outage.ts"
 import { joined, separated, withFreeLead } from "./succession.ts"
 
 export interface AlertState {
@@ -72,7 +73,8 @@ export function advance(
   const correct = (before: Incidents, coming: readonly Signal[] = []): Incidents =>
     contradicted(before, evidence).reduce((incidents, [symptom, incident, standing]) => {
       // A condition that returns with an event is reopened by that event, which counts the return.
-      if (standing === "lasts" && coming.some((signal) => symptomIn(signal) === symptom)) return incidents
+      if (standing === "lasts" && coming.some((signal) => symptomIn(signal.event) === symptom))
+        return incidents
       const next = new Map(incidents).set(symptom, corrected(incident, standing, judgement, now))
       return withWan(next, { cluster, event: eventOf(incident, now) })
     }, before)
@@ -80,13 +82,11 @@ export function advance(
   for (const signal of signals) {
     incidents = withWan(takeSignal(incidents, signal, judgement, now), signal)
   }
-  incidents = correct(incidents)
+  for (const event of missingEvents(incidents, evidence))
+    incidents = withWan(takeSignal(incidents, { event, cluster }, judgement, now), { event, cluster })
+  incidents = withListings(correct(incidents), judgement)
+  incidents = withBriefOutages(incidents, [...state.groups.values()], now)
   return settleWithRelapses(state, incidents, { circumstances, judgement }, now)
-}
-
-function symptomIn(signal: Signal): string {
-  const { kind, severity } = signal.event
-  return symptomOf(kind, subjectOf(entryOfKind(kind, severity), signal))
 }
 
 /** An incident that has returned after a recovery is first resolved at its receivers, and then sent again. */
@@ -161,7 +161,11 @@ export function recheckGroups(state: AlertState, circumstances: RoutingContext, 
 
 /** Whether the evidence gives `advance` work to do without a new event. */
 export function isContradicted({ incidents }: AlertState, evidence: Evidence): boolean {
-  return contradicted(incidents, evidence).length > 0
+  return (
+    contradicted(incidents, evidence).length > 0 ||
+    missingEvents(incidents, evidence).length > 0 ||
+    withListings(incidents, { evidence, rules: {} }) !== incidents
+  )
 }
 
 /** An incident that changed without an event, as an event for `wanSignal`. */
@@ -173,7 +177,11 @@ function eventOf({ id, kind, severity, subject, detail, labels }: Incident, now:
 
 /** When `advance` next has work to do without a new event. */
 export function nextAdvance(state: AlertState): WallTime | undefined {
-  return earliest(nextExpiry(state.incidents), ...[...state.groups.values()].map(({ lookAt }) => lookAt))
+  return earliest(
+    nextExpiry(state.incidents),
+    nextLasting(state.incidents),
+    ...[...state.groups.values()].map(({ lookAt }) => lookAt),
+  )
 }
 
 function kindRules({ kind }: AlertRules): Readonly<Record<string, KindRule>> {
@@ -225,14 +233,16 @@ function settle(
       [...groups.values()].some(
         (other) => other.lead === lead && other.key !== key && isSameStep(other, group),
       )
-    const checked = checkGroup(withFreeLead(group, isTaken), byId, circumstances, now)
+    const beside = [...groups.values()].filter((other) => other.key !== key && isSameStep(other, group))
+    const checked = checkGroup(withFreeLead(group, isTaken), { incidents: byId, beside }, circumstances, now)
     if (checked.group === undefined) groups.delete(key)
     else if (!sameGroup(checked.group, group))
       for (const each of separated(checked.group)) groups.set(each.key, each)
     if (checked.notification !== undefined) notifications.push(checked.notification)
     remarks.push(...checked.remarks)
   }
-  return { state: { incidents: withRemarks(state.incidents, remarks, now), groups }, notifications }
+  const incidents = withRemarks(afterPages(state.incidents, notifications), remarks, now)
+  return { state: { incidents, groups }, notifications }
 }
 
 function releasesIn(changed: readonly (readonly [string, Incident])[], before: Incidents): Releases {
@@ -242,7 +252,11 @@ function releasesIn(changed: readonly (readonly [string, Incident])[], before: I
   })
   return {
     ended: pairs.flatMap(({ was, is }) => (was.phase === "open" && is.phase !== "open" ? [was] : [])),
-    repeated: pairs.flatMap(({ was, is }) => (isMomentary(is) && is.dueAt !== was.dueAt ? [is] : [])),
+    repeated: pairs.flatMap(({ was, is }) =>
+      (isPast(was) && is.phase === "open" && is.dueAt !== was.dueAt) || (isMomentary(is) && !isPast(was))
+        ? [is]
+        : [],
+    ),
   }
 }
 
@@ -258,7 +272,8 @@ function enrol(
   const remarks: Remark[] = []
   const failing = failingReceivers(incidents.values())
   for (const incident of toEnrol(incidents, changed, now)) {
-    const isToSend = incident.phase === "open" || (incident.phase === "clearing" && incident.isMissed)
+    const isToSend =
+      incident.phase === "open" || (incident.phase === "clearing" && (incident.isMissed || incident.isBrief))
     if (!isToSend || !incidents.has(`${incident.kind} ${incident.subject}`)) continue
     const routed = targetsOf(incident, rules, failing, now)
     if (routed.kind === "no-receiver") {

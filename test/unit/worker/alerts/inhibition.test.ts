@@ -42,7 +42,7 @@ describe.each([
 
 it("[A10] a one-off event inhibits only one-off events of the same minute", () => {
   const router = ruled("mandate-moved")
-  router.take(at("mandate-moved", "main"), at("service-unable", "web"), at("service-down", "web")).wait(120)
+  router.take(at("mandate-moved", "main"), at("service-unable", "web"), at("service-down", "db")).wait(120)
   expect([sentOf(router, "service-down"), sentOf(router, "service-unable")]).toEqual([1, 0])
   router.take(at("service-unable", "web")).wait(20)
   expect(sentOf(router, "service-unable")).toBe(1)

@@ -1,6 +1,6 @@
 /**
  * The queued notifications and the state of their receivers. Pure data. The witness stores what changes, and
- * a node that pages directly keeps everything in memory.
+ * a node that pages directly stores only its open pages.
  */
 import type { WallTime } from "../../../../protocol/units.ts"
 import type { Group } from "../groups.ts"

@@ -1,0 +1,153 @@
+import { describe, expect, it } from "vitest"
+import { nodeId, siteId } from "../../../../protocol/units.ts"
+import type { ProblemReport, ReportedProblem } from "../../../../protocol/witness/reported-problems.ts"
+import { noEvidence } from "../../../../worker/portable/alerts/evidence.ts"
+import { resolvedBy } from "../../../../worker/portable/alerts/incidents.ts"
+import { withProblems } from "../../../../worker/portable/alerts/problems.ts"
+import { isContradicted, withIncident } from "../../../../worker/portable/alerts/router.ts"
+import { circumstances, Router, receiverToml, signal } from "./alert-builder.ts"
+
+const site = siteId("north")
+const places = { nodes: [1, 2].map((id) => ({ node: nodeId(id), name: `a${id}`, site })) }
+
+function problem(kind: string | undefined, subject: string, more = {}): ReportedProblem {
+  return { kind, subject, text: "as in the status", fix: "Repair it.", since_ms: 0, lasting: true, ...more }
+}
+
+function list(router: Router, open: ReportedProblem[], more: Partial<ProblemReport> = {}): Router {
+  const report = { open, complete: true, outages: [], impact: "web runs on a1.", ...more }
+  const evidence = withProblems(noEvidence, [{ site, report, at: router.now, changedAt: router.now }], places)
+  router.circumstances = { ...router.circumstances, evidence }
+  router.take()
+  // The same list again would cost no write.
+  expect(isContradicted(router.state, evidence)).toBe(false)
+  return router
+}
+
+const web = (kind: string) => signal(kind, "web", { site })
+const a1 = (kind: string) => signal(kind, "a1", { site, node: "a1" })
+const sent = (router: Router) => router.sent.map(({ action, incidents }) => `${action} ${incidents[0].kind}`)
+const unable = problem("service-unable", "web")
+
+describe("[A23] incidents agree with the list of problems", () => {
+  it.each([false, true])(
+    "a problem pages once and lasts until its repair (with an event: %s)",
+    (hasEvent) => {
+      const router = new Router()
+      if (hasEvent) router.take(web("service-unable"))
+      list(router, [unable]).wait(3_000)
+      expect(sent(router)).toEqual(["trigger service-unable"])
+      expect(router.sent[0]?.incidents[0]).toMatchObject({ impact: "web runs on a1.", remedy: "Repair it." })
+      list(router, []).wait(31)
+      expect(sent(router)).toEqual(["trigger service-unable", "resolve service-unable"])
+    },
+  )
+
+  it("a restart of the reporter neither resolves nor repeats a page", () => {
+    const router = new Router()
+    list(router, [unable]).wait(60)
+    list(router, [], { complete: false }).wait(60)
+    list(router, [{ ...unable, lasting: false }]).wait(60)
+    list(router, [unable]).wait(60)
+    expect(sent(router)).toEqual(["trigger service-unable"])
+  })
+
+  it("a healthy status ends an incident whose last event was lost, unless it would not show it", () => {
+    const router = new Router().take(web("service-alone"), a1("machine-fault"))
+    list(router, []).wait(120)
+    expect(router.incident("service-alone").phase).toBe("open")
+    list(router, []).wait(31)
+    expect(router.incident("service-alone").phase).toBe("resolved")
+    expect(router.incident("machine-fault").phase).toBe("open")
+  })
+
+  it.each([
+    ["alone", [problem(undefined, "web")], ["trigger site-degraded"]],
+    ["of a newer agent", [problem("not-invented-yet", "web")], ["trigger site-degraded"]],
+    ["beside its cause", [problem(undefined, "web"), unable], ["trigger service-unable"]],
+    ["planned", [problem(undefined, "web", { planned: true })], []],
+    ["new", [problem(undefined, "web", { lasting: false })], []],
+  ])("a problem without an incident of its own: %s", (_, open, expected) => {
+    const router = new Router()
+    list(router, open).wait(600)
+    expect(sent(router)).toEqual(expected)
+  })
+
+  it("the next post does not undo an operator's resolution", () => {
+    const router = new Router()
+    list(router, [unable]).wait(60)
+    const { state, circumstances: around, now } = router
+    const { id } = router.incident("service-unable")
+    router.apply(withIncident(state, (each) => resolvedBy(each, "root", now), id, around, now)).wait(30)
+    list(router, [unable]).wait(600)
+    expect(sent(router)).toEqual(["trigger service-unable", "resolve service-unable"])
+  })
+})
+
+describe("[A24] an outage that is over before its page", () => {
+  const crash = (router: Router) => {
+    router.take(web("service-failed")).wait(2)
+    router.take(web("service-started")).wait(40)
+  }
+
+  it.each([1, 6])("%i crashes give one page and one resolution", (crashes) => {
+    const router = new Router()
+    for (let count = 0; count < crashes; count += 1) crash(router)
+    router.wait(90)
+    expect(sent(router)).toEqual(["trigger service-failed", "resolve service-failed"])
+    expect(router.sent[0]?.incidents[0].isClearing).toBe(true)
+  })
+
+  it("is sent after a long group_wait too", () => {
+    const router = new Router(circumstances(`group_wait = "10m"\n${receiverToml("pager")}`))
+    crash(router)
+    router.wait(900)
+    expect(sent(router)).toEqual(["trigger service-failed", "resolve service-failed"])
+  })
+
+  it("pages again if it returns and lasts", () => {
+    const router = new Router()
+    crash(router)
+    router.take(web("service-failed")).wait(600)
+    expect(sent(router)).toEqual([
+      "trigger service-failed",
+      "resolve service-failed",
+      "trigger service-failed",
+    ])
+    expect(router.sent[2]?.incidents[0].isClearing).toBeUndefined()
+  })
+
+  it.each([
+    [[{ kind: "node-down", subject: "a1" }], 1, 2],
+    [[], 2, 0],
+    [[], 3, 2],
+  ])("a node is sent if it took a service along (%j), or drops out often (%i)", (outages, times, count) => {
+    const router = new Router()
+    for (let time = 0; time < times; time += 1) {
+      list(router.take(a1("node-down")), [], { outages }).wait(3)
+      router.take(a1("node-up")).wait(40)
+    }
+    router.wait(3_600)
+    expect(sent(router)).toEqual(["trigger node-down", "resolve node-down"].slice(0, count))
+  })
+})
+
+describe("[A25] one outage pages a receiver once", () => {
+  it("a route that matches only the second kind still gets it", () => {
+    const routes = `[[route]]\nmatch = ['kind="service-down"']\nreceivers = ["pager"]\ncontinue = true\n[[route]]\nreceivers = ["chat"]\n`
+    const router = new Router(circumstances(receiverToml("pager") + receiverToml("chat") + routes))
+    expect(router.take(web("service-failed"), web("service-down")).wait(600)).toEqual([
+      "chat trigger: service web has failed",
+      "pager trigger: service web is down: no node can run it",
+    ])
+  })
+
+  it("a lost quorum speaks for the lost node, which is sent if it outlasts it", () => {
+    const router = new Router()
+    router.take(a1("node-down")).wait(5)
+    router.take(signal("voice-lost", site, { site })).wait(600)
+    expect(sent(router)).toEqual(["trigger voice-lost"])
+    router.take(signal("voice-gained", site, { site })).wait(60)
+    expect(sent(router)).toEqual(["trigger voice-lost", "trigger node-down", "resolve voice-lost"])
+  })
+})

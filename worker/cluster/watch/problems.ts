@@ -1,0 +1,63 @@
+/**
+ * Keeps the lists of problems that arrive with the posts (SPEC A23): one for each site, from the node that
+ * reports for it, and one for each node, with what only that node can know. Pure.
+ */
+import type { WallTime } from "../../../protocol/units.ts"
+import { ownPart, type ProblemReport, problemKey } from "../../../protocol/witness/reported-problems.ts"
+import type { Summary } from "../../../protocol/witness/summaries.ts"
+import { type ProblemList, sourceOf } from "../../portable/alerts/problems.ts"
+import type { WitnessConfiguration } from "../../portable/arbiter/configuration.ts"
+import type { Watch } from "./sites.ts"
+
+/** A post without a report comes from an older agent. It removes the lists that it would have replaced. */
+export function noteProblems(
+  known: readonly ProblemList[],
+  { site, node, problems: report }: Summary,
+  { isReporting, now }: { readonly isReporting: boolean; readonly now: WallTime },
+): readonly ProblemList[] {
+  const lists = new Map(known.map((list) => [sourceOf(list), list]))
+  const replace = (source: Pick<ProblemList, "site" | "node">, part: ProblemReport | undefined): void => {
+    const before = lists.get(sourceOf(source))
+    if (part === undefined) return void lists.delete(sourceOf(source))
+    const isSame = before !== undefined && keysOf(before.report) === keysOf(part)
+    lists.set(sourceOf(source), {
+      ...source,
+      report: part,
+      at: now,
+      changedAt: isSame ? before.changedAt : now,
+    })
+  }
+  replace({ site, node }, report && ownPart(report))
+  if (isReporting) replace({ site }, report && { ...report, open: report.open.filter(({ own }) => !own) })
+  return [...lists.values()]
+}
+
+/** The lists whose site or node is still in the cluster. */
+export function configuredLists(
+  { problems = [] }: Watch,
+  { sites, nodes }: WitnessConfiguration,
+): readonly ProblemList[] {
+  return problems.filter(({ site, node }) =>
+    node === undefined ? sites.includes(site) : nodes.some((each) => each.node === node),
+  )
+}
+
+/** What a silent site has said may no longer be true, so its lists neither open nor end an incident. */
+export function currentLists(watch: Watch, configuration: WitnessConfiguration): readonly ProblemList[] {
+  const services = Object.entries(watch.services ?? {}).filter(([, { removedAt }]) => removedAt === undefined)
+  const names = services.map(([name]) => name).join(", ")
+  const impact = names === "" ? "" : `The state of ${names} is unknown.`
+  const unknown = { open: [], complete: false, outages: [], impact }
+  return configuredLists(watch, configuration).map((list) =>
+    watch.sites[list.site]?.kind === "silent" ? { ...list, report: unknown } : list,
+  )
+}
+
+/** The part of a list whose change is worth a write. */
+export function steadyList({ site, node, report }: ProblemList): unknown {
+  return [site, node, keysOf(report), report.complete, report.outages, report.impact]
+}
+
+function keysOf({ open }: ProblemReport): string {
+  return JSON.stringify(open.map((problem) => [problemKey(problem), problem.lasting, problem.planned]))
+}

@@ -1,0 +1,62 @@
+/**
+ * Outages that are over before anyone could be paged (SPEC A24). Pure.
+ *
+ * `group_wait` drops an incident that ends in time. That is right for a blip, but not if clients were
+ * interrupted. Such an incident becomes *brief*: it is sent once as already over, and stays firing for a
+ * while, so that further short returns (a crash loop) only raise its count. A return that lasts pages again,
+ * because the reader of the first page believes that all is well.
+ */
+import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
+import { isFlapping } from "./flapping.ts"
+import type { Group } from "./groups.ts"
+import type { Incident, Incidents } from "./incident.ts"
+import type { Notification } from "./notification.ts"
+
+/** A brief incident is resolved when its condition has not returned for this long. */
+export const briefHoldMs = 120_000
+const lastingMs = 30_000
+
+/** Whether the incident has interrupted a service, or is about an agent that keeps crashing. */
+export function isOutage(incident: Incident, now: WallTime): boolean {
+  const { kind, plannedUntil } = incident
+  if (plannedUntil !== undefined) return false
+  if (incident.isOutage || kind === "service-failed" || kind === "service-lapsed") return true
+  return kind === "node-down" && isFlapping(incident, now)
+}
+
+/** Marks the outages that have ended while their first page was still waiting. */
+export function withBriefOutages(incidents: Incidents, groups: readonly Group[], now: WallTime): Incidents {
+  let next = incidents
+  for (const [symptom, incident] of incidents) {
+    const { id, phase, endedAt, dueAt = now } = incident
+    if (phase !== "clearing" || endedAt === undefined || incident.isMissed) continue
+    const own = groups.filter(({ members, escalation }) => escalation === 0 && id in members)
+    const wasWaiting = own.every(({ toldAt, from }) => toldAt === undefined && from >= endedAt)
+    if (incident.isBrief || !wasWaiting || !isOutage(incident, now)) continue
+    const until = Math.max(dueAt, Math.max(now, ...own.map(({ from }) => from)) + briefHoldMs)
+    const brief: Incident = { ...incident, isBrief: true, dueAt: wallTime(until), recoveredAt: undefined }
+    next = new Map(next).set(symptom, brief)
+  }
+  return next
+}
+
+/** An incident whose condition was present when its page went out is an ordinary one. */
+export function afterPages(incidents: Incidents, notifications: readonly Notification[]): Incidents {
+  const paged = notifications.flatMap((each) => (each.action === "trigger" ? each.incidents : []))
+  const ordinary = [...incidents].flatMap(([symptom, incident]) =>
+    lastsAt(incident) !== undefined && paged.some(({ id }) => id === incident.id)
+      ? [[symptom, { ...incident, isBrief: undefined }] as const]
+      : [],
+  )
+  return ordinary.length === 0 ? incidents : new Map([...incidents, ...ordinary])
+}
+
+/** When the return of a brief incident has lasted long enough to page again. */
+export function lastsAt({ isBrief, phase, beginnings, since, plannedUntil }: Incident): WallTime | undefined {
+  if (!isBrief || phase !== "open") return undefined
+  return plannedUntil ?? wallTime((beginnings.at(-1) ?? since) + lastingMs)
+}
+
+export function nextLasting(incidents: Incidents): WallTime | undefined {
+  return earliest(...[...incidents.values()].map(lastsAt))
+}

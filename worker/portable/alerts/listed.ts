@@ -1,0 +1,56 @@
+/** Opens the incidents that listed problems lack, and ties each incident to its list (SPEC A23). Pure. */
+
+import type { WallTime } from "../../../protocol/units.ts"
+import type { Evidence, ListedProblem } from "./evidence.ts"
+import { type Incident, type Incidents, isMomentary, type KindRule, type PlacedEvent } from "./incident.ts"
+import type { IncidentContext } from "./incidents.ts"
+
+/** A list that arrives with the event that ends a problem, or just after it, may be older than that event. */
+const listAgeMaxMs = 10_000
+
+/** The events that would have opened the missing incidents. */
+export function missingEvents(incidents: Incidents, { problems }: Evidence): readonly PlacedEvent[] {
+  return [...(problems?.open ?? [])].flatMap(([symptom, problem]) =>
+    problem.isLasting && isMissing(incidents.get(symptom), problem) ? [problem.event] : [],
+  )
+}
+
+function isMissing(incident: Incident | undefined, { at }: ListedProblem): boolean {
+  if (incident === undefined) return true
+  if (incident.phase === "pending" || incident.phase === "open") return false
+  // An operator has resolved it although it lasts.
+  if (incident.listedBy !== undefined) return false
+  const end: WallTime | undefined = incident.endedAt ?? incident.resolvedAt
+  return end === undefined || at >= end + listAgeMaxMs
+}
+
+/** Notes on each incident what the lists say about it. Returns the same map if nothing changes. */
+export function withListings(
+  incidents: Incidents,
+  { evidence: { problems }, rules }: IncidentContext,
+): Incidents {
+  if (problems === undefined) return incidents
+  let next = incidents
+  for (const [symptom, was] of incidents) {
+    let is = listed(was, problems.open.get(symptom))
+    if (is.phase !== "resolved" && !is.isOutage && problems.outages.includes(symptom))
+      is = asOutage(is, rules[is.kind])
+    if (is !== was) next = new Map(next).set(symptom, is)
+  }
+  return next
+}
+
+/** What has interrupted a service need not last to become an incident, unless the operator's rule says so. */
+function asOutage(incident: Incident, rule: KindRule | undefined): Incident {
+  const opensNow = incident.phase === "pending" && rule?.forMs === undefined
+  return { ...incident, isOutage: true, dueAt: opensNow ? incident.since : incident.dueAt }
+}
+
+function listed(incident: Incident, problem: ListedProblem | undefined): Incident {
+  const { phase, listedBy, dueAt } = incident
+  if (phase === "resolved" || phase === "clearing")
+    return problem === undefined && listedBy !== undefined ? { ...incident, listedBy: undefined } : incident
+  if (!problem?.isLasting || listedBy === problem.source) return incident
+  // The incident of a one-off event now lasts as long as its problem.
+  return { ...incident, listedBy: problem.source, dueAt: isMomentary(incident) ? undefined : dueAt }
+}

@@ -1,0 +1,120 @@
+/**
+ * Turns the problems that the nodes' statuses show into evidence, so that pages follow the state and not only
+ * the events (SPEC A23). Pure. The witness and a node that pages directly both use it.
+ *
+ * An event is the fast way to open or end an incident, but it can be lost, and some problems raise none. A
+ * problem that is listed and has no incident gets one, with the kind and subject that its event would have
+ * had. The incident remembers which list named it, and ends when that list no longer does.
+ */
+import { type EventKind, knownEntry } from "../../../protocol/events/catalogue.ts"
+import { type NodeId, type SiteId, type WallTime, wallTime } from "../../../protocol/units.ts"
+import type { ProblemReport, ReportedProblem } from "../../../protocol/witness/reported-problems.ts"
+import type { Condition, ConditionState, Evidence, ListedProblem } from "./evidence.ts"
+import { flapWindowMs } from "./flapping.ts"
+import type { PlacedEvent } from "./incident.ts"
+import { conditionOf, symptomIn } from "./new-incident.ts"
+import { type Places, placed } from "./places.ts"
+
+/** The latest report about a site, or about what only one node can know. */
+export interface ProblemList {
+  readonly site: SiteId
+  /** Missing in the list of a site. */
+  readonly node?: NodeId | undefined
+  readonly report: ProblemReport
+  /** When the report last arrived, and when its problems last changed. */
+  readonly at: WallTime
+  readonly changedAt: WallTime
+}
+
+/** Adds the lists to the `other` evidence, which prevails where it has an answer. */
+export function withProblems(other: Evidence, lists: readonly ProblemList[], places: Places): Evidence {
+  const open = openIn(lists, other, places)
+  const outages = lists.flatMap((list) =>
+    list.report.outages.map((each) => symptomIn(eventOf({ ...each, text: "", since_ms: 0 }, list, places))),
+  )
+  const [newest] = lists.filter(({ node }) => node === undefined).toSorted((a, b) => b.at - a.at)
+  const standing = (condition: Condition): ConditionState => {
+    const found = other.standing(condition)
+    if (found !== "unknown" && found !== "restarted") return found
+    if (open.has(`${condition.kind} ${condition.subject}`)) return "unknown"
+    return isGone(condition, lists) ? "ended" : found
+  }
+  return { ...other, standing, problems: { open, outages, impact: newest?.report.impact || undefined } }
+}
+
+export function sourceOf({ site, node }: Pick<ProblemList, "site" | "node">): string {
+  return node === undefined ? `site ${site}` : `node ${node}`
+}
+
+/** The problems by the symptom of their incident. */
+function openIn(
+  lists: readonly ProblemList[],
+  { standing }: Evidence,
+  places: Places,
+): ReadonlyMap<string, ListedProblem> {
+  const open = new Map<string, ListedProblem>()
+  const add = (problem: ReportedProblem, list: ProblemList): void => {
+    const event = eventOf(problem, list, places)
+    const { lasting: isLasting = false, fix: remedy } = problem
+    if (open.get(symptomIn(event))?.isLasting) return
+    open.set(symptomIn(event), { event, isLasting, remedy, source: sourceOf(list), at: list.at })
+  }
+  const hasIncident = (problem: ReportedProblem, list: ProblemList): boolean => {
+    const effect = knownEntry(problem.kind ?? "")?.effect
+    if (effect !== "opens" && effect !== "happens") return false
+    const found = standing(conditionOf(eventOf(problem, list, places), list.changedAt))
+    return found !== "ended" && found !== "removed"
+  }
+  const all = lists.flatMap((list) => list.report.open.map((problem) => ({ problem, list })))
+  const named = all.filter(({ problem, list }) => hasIncident(problem, list))
+  for (const { problem, list } of named) add(problem, list)
+  // The others usually follow from a named problem. If there is none, they must page by themselves.
+  const isExplained = named.some(({ problem }) => problem.lasting && !problem.planned)
+  for (const { problem, list } of all)
+    if (!problem.planned && !named.some((each) => each.problem === problem))
+      add(
+        { ...problem, kind: "site-degraded", subject: list.site, lasting: problem.lasting && !isExplained },
+        list,
+      )
+  return open
+}
+
+function eventOf(problem: ReportedProblem, { site }: ProblemList, places: Places): PlacedEvent {
+  const { kind = "", subject, text: detail, since_ms: since } = problem
+  // All members see a problem begin within seconds, so they nearly always give its incident the same id.
+  const cause = `h${Math.floor(since / flapWindowMs)}`
+  const at = wallTime(Math.max(0, Math.round(since)))
+  return placed(
+    { id: `problem:${cause}`, kind, subject, severity: "warning", at, detail, cause },
+    places,
+    site,
+  )
+}
+
+/** The status is not healthy while one of these lasts, so a healthy status ends them without their event. */
+const shownByStatus: readonly string[] = [
+  ...(["node-down", "node-flapping", "fence-needed", "fence-failed", "link-down"] as const),
+  ...(["mandate-lost", "quorum-forced", "witness-quarantined", "witness-certificate-expiring"] as const),
+  ...(["service-down", "service-failed", "service-stop-failed", "service-lapsed"] as const),
+  ...(["service-blocked", "service-unable", "dual-active", "pointer-wrong", "pointer-unable"] as const),
+  ...(["service-alone", "service-waits", "service-stalled", "replica-fault", "writes-missing"] as const),
+  ...(["check-failing", "gate-missing", "saved-firewall-has-gate", "configuration-mismatch"] as const),
+  ...(["lease-file-failed", "state-file-failed"] as const),
+] satisfies readonly EventKind[]
+
+/** A problem is in the lists within this time of its event. */
+const listedWithinMs = 60_000
+
+/** Whether the lists prove the end of a condition that none of them names. */
+function isGone({ kind, labels, listedBy, reported, beginnings }: Condition, lists: readonly ProblemList[]) {
+  // Without the list, for example after a downgrade, nothing else would ever end the incident.
+  if (listedBy !== undefined)
+    return lists.find((list) => sourceOf(list) === listedBy)?.report.complete ?? true
+  if (!shownByStatus.includes(kind)) return false
+  const ofSite = lists.filter(({ site }) => site === labels.site)
+  const isLater = ofSite.some(({ at }) => at >= (beginnings.at(-1) ?? 0) + listedWithinMs)
+  // An older agent reports its own conditions by events only.
+  const hasReporter = reported === undefined || ofSite.some(({ node }) => node === reported.node)
+  const isHealthy = ofSite.every(({ report }) => report.complete && report.open.length === 0)
+  return isLater && hasReporter && isHealthy && ofSite.some(({ node }) => node === undefined)
+}
