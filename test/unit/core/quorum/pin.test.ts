@@ -1,6 +1,6 @@
 /** SPEC W6: which witness object is trusted. */
 import { describe, expect, test } from "vitest"
-import { acceptUnknown, adoptPin, isTrusted } from "../../../../node-agent/core/quorum/pin.ts"
+import { acceptUnknown, adoptPin, endWait, isTrusted } from "../../../../node-agent/core/quorum/pin.ts"
 import { noteWatch } from "../../../../node-agent/core/quorum/watch.ts"
 import { epoch, millis, siteId } from "../../../../protocol/units.ts"
 import { type LeaseSummary, quorumLease } from "../../../../protocol/witness/lease.ts"
@@ -111,6 +111,22 @@ describe("set back", () => {
     const forked = { ...lease(2, 5), holder: { kind: "site", site: siteId("south") } as const }
     expect(isTrusted(stepAt(node, 1200), reply(node, pinned, [forked]))).toBe(false)
     expect(node.witness.quarantine).toBe(`set-back:${name}`)
+  })
+
+  test("[W6] an answer from another object in between does not end the quarantine", () => {
+    const node = believing()
+    isTrusted(stepAt(node, 1200), reply(node, pinned, [lease(2, 4)]))
+    isTrusted(stepAt(node, 1300), reply(node, other))
+    expect(isTrusted(stepAt(node, 1400), reply(node, pinned, [lease(2, 9)]))).toBe(false)
+    expect(node.witness.unknownWitness).toBe(pinned)
+  })
+
+  test("[W6] the record makes a restarted agent wait, even if an earlier wait is over", () => {
+    const node = believing()
+    node.witness = { ...node.witness, believeFrom: at(1000) }
+    isTrusted(stepAt(node, 1200), reply(node, pinned, [lease(2, 4)]))
+    endWait(stepAt(node, 1300))
+    expect(node.durable.state.witness?.waits).toBe(true)
   })
 
   test("[W6] it stays quarantined, whatever it says later, until an operator accepts it", () => {
