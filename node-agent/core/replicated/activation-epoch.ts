@@ -7,7 +7,7 @@
 import { type Epoch, epoch } from "../../../protocol/units.ts"
 
 /** The epoch of the ticket that the activation was assigned under; 0 if the ticket needs no votes. */
-export function ticketStatusOf(activation: string): Epoch {
+export function ticketEpochIn(activation: string): Epoch {
   const end = activation.indexOf(".")
   return epoch(Number(end < 0 ? activation : activation.slice(0, end)))
 }

@@ -43,7 +43,7 @@ import { hasQuorum } from "../quorum/rights.ts"
 import { hasUrgentEvent } from "../quorum/shedding.ts"
 import type { View } from "../quorum/state.ts"
 import { waitedOut, waitedOutAt } from "../quorum/watch.ts"
-import { ticketStatusOf } from "../replicated/activation-epoch.ts"
+import { ticketEpochIn } from "../replicated/activation-epoch.ts"
 import { type Derivation, memoized } from "../step/derived.ts"
 import { backoffUntil } from "./backoff.ts"
 import type { TicketState, TicketsState } from "./state.ts"
@@ -173,6 +173,7 @@ function hasNews(node: TicketsState, now: Instant): boolean {
  */
 function renewalOf(node: TicketsState, now: Instant): number {
   const { witness, view, tickets, config } = node
+  // The level `failure` means that the witness cannot store alerts, and says nothing about its quota.
   const isShort = witness.shedding !== undefined && witness.shedding.level !== "failure"
   const slowsDown =
     isShort &&
@@ -268,7 +269,7 @@ export function siteStateOf(node: TicketsState, view: View): SiteState {
     services: node.ordered.services.map(({ service, assignment }) => {
       const owner = assignment?.owner
       const phase = owner === undefined ? undefined : view.phases.get(owner)?.get(service)?.phase
-      const ticketEpoch = assignment === undefined ? epoch(0) : ticketStatusOf(assignment.epoch)
+      const ticketEpoch = assignment === undefined ? epoch(0) : ticketEpochIn(assignment.epoch)
       return { name: service, state: phase ?? "stopped", owner, epoch: ticketEpoch }
     }),
     hears: sitesHeard(node),

@@ -3,7 +3,7 @@
 import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindIn } from "../../../../protocol/configuration/kind.ts"
 import type { SiteId } from "../../../../protocol/units.ts"
-import { ticketStatusOf } from "../../../core/replicated/activation-epoch.ts"
+import { ticketEpochIn } from "../../../core/replicated/activation-epoch.ts"
 import type { Line } from "../../../host/output.ts"
 import { failure } from "../../../host/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
@@ -19,7 +19,7 @@ export function lowerTokenLines(from: ClusterConfig, to: ClusterConfig, status: 
     if (before === undefined || before.ticket === ticket) return []
     const oldSites = sitesOf(from, before)
     const newSites = sitesOf(to, service)
-    const running = ticketStatusOf(status.services.find((each) => each.name === name)?.epoch ?? "0")
+    const running = ticketEpochIn(status.services.find((each) => each.name === name)?.epoch ?? "0")
     const last = Math.max(epochOf(status, before, oldSites), running)
     if (epochOf(status, service, newSites) > last || (last === 0 && oldSites[0] === newSites[0])) return []
     const risk = `service ${name}: its fencing tokens may be lower under the ticket ${ticket}`

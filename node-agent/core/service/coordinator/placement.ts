@@ -11,7 +11,7 @@ import { after, type Instant, instant, type Millis, millis, type NodeId } from "
 import { isBeingReplaced } from "../../configuration/change.ts"
 import { isHeld } from "../../configuration/holds.ts"
 import type { View } from "../../quorum/state.ts"
-import { ticketStatusOf } from "../../replicated/activation-epoch.ts"
+import { ticketEpochIn } from "../../replicated/activation-epoch.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { isConfirmedOff } from "../../replicated/confirmations.ts"
 import { fencedAfter } from "../../step/service-terms.ts"
@@ -311,8 +311,7 @@ function localSuspects(node: ServiceState, { service, record, view }: Situation)
  * this site gained the ticket, because that assignment needed fencing.
  */
 function remoteSuspects(node: ServiceState, { service, record, ticket }: Situation): readonly NodeId[] {
-  const ownBefore =
-    record.assignment !== undefined && ticketStatusOf(record.assignment.epoch) === ticket.epoch
+  const ownBefore = record.assignment !== undefined && ticketEpochIn(record.assignment.epoch) === ticket.epoch
   const proven = ownBefore || ticket.proven.includes(service.name)
   const released = ticket.releasedEpoch >= ticket.epoch - 1
   // An old file may have put the service on another ticket, or on a ticket with more sites.

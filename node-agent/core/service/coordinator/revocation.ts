@@ -3,7 +3,7 @@
 import { dependentsOf, needsOf } from "../../../../protocol/configuration/stop-times.ts"
 import type { NodeId, ServiceName } from "../../../../protocol/units.ts"
 import { stopsForChange } from "../../configuration/holds.ts"
-import { ticketStatusOf } from "../../replicated/activation-epoch.ts"
+import { ticketEpochIn } from "../../replicated/activation-epoch.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { isInability } from "../../replicated/cause.ts"
 import type { Assignment } from "../../replicated/state.ts"
@@ -141,8 +141,8 @@ function reasonEnded(
   { service, ticket, view }: Situation,
   { owner, epoch }: Assignment,
 ): RevokeReason | undefined {
-  if (needsTicket(node, ticket.ticket) && ticketStatusOf(epoch) !== ticket.epoch) return "mandate-changed"
-  if (outrankingSite(node, service.name, ticketStatusOf(epoch)) !== undefined) return "active-at-another-site"
+  if (needsTicket(node, ticket.ticket) && ticketEpochIn(epoch) !== ticket.epoch) return "mandate-changed"
+  if (outrankingSite(node, service.name, ticketEpochIn(epoch)) !== undefined) return "active-at-another-site"
   if (isOvertaken(node, service, owner)) return "owner-lacks-writes"
   // Maintenance cancels the move, but only while the site still holds the ticket (SPEC M11.9).
   const isKept = ticket.gainedAt !== undefined && isInMaintenance(node.ordered, service.name)

@@ -51,7 +51,7 @@ import type { Instant, NodeId } from "../../../../protocol/units.ts"
 import { keepsInSyncSets } from "../../../../protocol/version.ts"
 import { decidesAlone } from "../../quorum/force-rules.ts"
 import { beginAct, updateView } from "../../quorum/view.ts"
-import { ticketStatusOf } from "../../replicated/activation-epoch.ts"
+import { ticketEpochIn } from "../../replicated/activation-epoch.ts"
 import { awaitedIn, compareSetNumbers, ticketEpochOf } from "../../replicated/in-sync.ts"
 import type { Assignment, ServiceRecord } from "../../replicated/state.ts"
 import { order, ringVersion } from "../../ring/token.ts"
@@ -187,7 +187,7 @@ function holdsTicketOf(
   const isCurrent =
     assignment === undefined
       ? ticket.gainedAt !== undefined
-      : ticketStatusOf(assignment.epoch) === ticket.epoch
+      : ticketEpochIn(assignment.epoch) === ticket.epoch
   return isCurrent && holdsTicket(node, ticket, now)
 }
 

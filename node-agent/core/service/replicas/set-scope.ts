@@ -64,7 +64,7 @@ export function isEmpty({ epoch, offset }: Position): boolean {
  * it. An empty node of that set may be promoted without waiting for the others, as in any failover. That is a
  * limit, because data on a node outside the set can then be passed over.
  */
-export function allowsCreation(set: InSyncSet): boolean {
+export function risksEmptyStart(set: InSyncSet): boolean {
   return set.data !== undefined && isEmpty(set.floor)
 }
 
@@ -74,5 +74,5 @@ export function needsAllPositions(
   service: ServiceConfig,
   set: InSyncSet | undefined,
 ): boolean {
-  return set === undefined || hasLapsed(node, service, set) || allowsCreation(set)
+  return set === undefined || hasLapsed(node, service, set) || risksEmptyStart(set)
 }

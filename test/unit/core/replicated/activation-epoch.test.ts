@@ -4,7 +4,7 @@ import { expect, test } from "vitest"
 import {
   compareActivations,
   isActivationEpoch,
-  ticketStatusOf,
+  ticketEpochIn,
 } from "../../../../node-agent/core/replicated/activation-epoch.ts"
 
 test("[S9] epochs are compared number by number from the left, whatever the length of the numbers", () => {
@@ -28,4 +28,4 @@ test.each(["", "two", "-1", "1..2", "1.2.3\n4"])(
   },
 )
 
-test("[S9] the first number is the epoch of the ticket", () => expect(ticketStatusOf("12.0.7.3")).toBe(12))
+test("[S9] the first number is the epoch of the ticket", () => expect(ticketEpochIn("12.0.7.3")).toBe(12))
