@@ -36,8 +36,6 @@ export const catalogue = catalogueOf({
     despiteSilentSite: true,
   }),
   "site-back": ends(["site-silent"], "site", "reaches the witness again"),
-  // Raised from the status, for problems that no other incident explains.
-  "site-degraded": opens("warning", "site", "is not healthy", { advice: seeStatus, forMs: millis(20_000) }),
   "site-unreachable": opens("warning", "site", "is unreachable", {
     advice: "Check the network between the sites.",
     forMs: millis(30_000),

@@ -6,6 +6,8 @@ export const seeStatus = "Run `quorumbeat status`, which gives the reason and th
 const day = millis(86_400_000)
 
 export const statusKinds = {
+  // For problems that no other incident explains.
+  "site-degraded": opens("warning", "site", "is not healthy", { advice: seeStatus, forMs: millis(20_000) }),
   "restart-blocked": opens("warning", "node", "has an agent that will not start again", {
     advice:
       "Do not restart the agent or its machine yet. `quorumbeat status` there names the file to repair.",
