@@ -12,6 +12,7 @@ import { isLogged, writeLogLine } from "../control/log-writer.ts"
 import type { LogLine } from "../control/messages.ts"
 import { ownProgram, spawnControl } from "../control/start.ts"
 import { nextDeadline, step } from "../core/node.ts"
+import { runSoFar } from "../core/recovery/blackout.ts"
 import { createNode } from "../core/start.ts"
 import type { NodeState } from "../core/state.ts"
 import type { LogLevel, NodeEffect } from "../core/step/effects.ts"
@@ -41,6 +42,7 @@ import { kinds } from "../resources/kinds.ts"
 import { gateAtStart, gateChanged, writeGate } from "./gated-services.ts"
 import { Housekeeper } from "./housekeeping.ts"
 import { KeyRotation } from "./key-rotation.ts"
+import { LastRunFile } from "./last-run-file.ts"
 import type { AgentOptions } from "./launch.ts"
 import { createLeaseFiles } from "./leases.ts"
 import { Links } from "./links.ts"
@@ -80,6 +82,7 @@ class Agent {
   readonly #gate: Gate
   readonly #state: StateWriter
   readonly #marks: MarksFile
+  readonly #lastRun: LastRunFile
   readonly #control: ControlLink
   readonly #links: Links
   readonly #keys: KeyRotation
@@ -99,6 +102,7 @@ class Agent {
   readonly #trace = new TraceBatch((line) => this.#control.report({ kind: "trace", line }))
   #handover: Handover | undefined
   #isFeedDue = false
+  #isExiting = false
   #disarmed: Promise<void> | undefined
 
   /**
@@ -130,6 +134,7 @@ class Agent {
     this.#gate = this.#createGate()
     this.#state = this.#createStateWriter()
     this.#marks = new MarksFile(options.stateDirectory, (file, reason) => this.#unusable(file, reason))
+    this.#lastRun = new LastRunFile(options.stateDirectory)
     this.#control = active.derive(
       (first) => this.#createControl(first),
       (control, { config, document }) => control.reconfigure(config, document),
@@ -173,6 +178,7 @@ class Agent {
     this.#shutdown.listen((signal) => {
       this.#log("info", "stop-requested", { signal })
       this.#deliver({ kind: "stop-requested" })
+      this.#storeRun()
     })
     process.on("uncaughtException", (cause) => this.#broken(cause))
     process.on("unhandledRejection", (cause) => this.#broken(cause))
@@ -180,6 +186,11 @@ class Agent {
     if (this.#options.traceFile !== undefined)
       this.#trace.add(this.#tracer.startLines(this.#node, bootId(), wallNow(), this.#clock), [])
     this.#loop.start(this.#firstEffects)
+    this.#storeRun()
+  }
+
+  #storeRun(): void {
+    this.#lastRun.write(this.#node.incarnation, runSoFar(this.#node, { isExiting: this.#isExiting }))
   }
 
   #createGate(): Gate {
@@ -280,6 +291,7 @@ class Agent {
         self,
         durable: state.kind === "ok" ? state.state : undefined,
         marks: this.#marks.read(),
+        lastRun: this.#lastRun.read(state.kind === "ok" ? state.state.incarnation : undefined),
         cryptography: this.#recorder.listening(this.#keys.cryptography),
         ringKeys: ringKeys.keys.map((key) => key.id),
         rotating: ringKeys.rotating?.keys,
@@ -319,6 +331,7 @@ class Agent {
         () => this.#leases.check(),
         () => this.#state.check(),
         () => this.#marks.check(),
+        () => this.#storeRun(),
         () => this.#links.udp.check(),
         () => this.#guard.check(),
         () => this.#orphans?.collect(this.#links.spares.processes),
@@ -436,6 +449,8 @@ class Agent {
   async #exit({ reason, next, isLate, keepsServices }: ExitEffect): Promise<void> {
     this.#log("info", "agent-ending", { reason })
     this.#loop.stop()
+    this.#isExiting = true
+    this.#storeRun()
     this.#links.close()
     if (keepsServices) this.#gate.remove()
     if (keepsServices) this.#control.keepServices()
@@ -445,7 +460,7 @@ class Agent {
     this.#trace.flush()
     const { controlTimeout } = this.#shutdown
     await Promise.all([this.#control.finish(controlTimeout), this.#configFile.finish(controlTimeout)])
-    await this.#marks.finish()
+    await Promise.all([this.#marks.finish(), this.#lastRun.finish()])
     this.#gate.close()
     if (keepsServices) this.#ownAddresses.giveToMachine()
     this.#ownAddresses.close()

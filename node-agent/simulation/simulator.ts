@@ -4,9 +4,11 @@
  *
  * The tests extend this class with more faults and with an oracle that checks every step.
  */
+
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { type NodeId, nodeId } from "../../protocol/units.ts"
 import { nextDeadline, step } from "../core/node.ts"
+import { runSoFar } from "../core/recovery/blackout.ts"
 import type { LogLevel, NodeEffect } from "../core/step/effects.ts"
 import type { NodeEvent } from "../core/step/events.ts"
 import { createRandom, draw, type Random } from "../core/step/random.ts"
@@ -147,6 +149,7 @@ export class Simulator {
   }
 
   protected endAgent(host: Host): void {
+    if (host.node !== undefined) host.lastRun &&= runSoFar(host.node)
     host.node = undefined
     host.life += 1
     host.diskFreeAt = this.now

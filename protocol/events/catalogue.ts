@@ -30,6 +30,11 @@ export const catalogue = catalogueOf({
     manual: "how-to/recover/node.md#clones-templates-and-new-hardware",
   }),
   "node-copy-gone": ends(["node-copied"], "node", "no longer has a duplicate"),
+  "site-restarted": happens("critical", "site", "was down completely and has restarted", {
+    advice:
+      "Check the services with `quorumbeat status`. Then look for a power failure or a crash in the nodes' journals.",
+    lastsMs: millis(120_000),
+  }),
   "site-silent": opens("critical", "site", "is silent: none of its nodes reaches the witness", {
     advice:
       "Its services may still be running. Run `quorumbeat status` on one of its nodes, then check its uplink and power.",

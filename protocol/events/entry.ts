@@ -85,7 +85,7 @@ export function happens<const Kind = never>(
   severity: Severity,
   noun: Noun,
   title: string,
-  more: Alert<Kind>,
+  more: Alert<Kind> & { readonly lastsMs?: Millis },
 ): Entry<NoInfer<Kind>> {
   return { effect: "happens", severity, noun, title, lastsMs, ...more }
 }

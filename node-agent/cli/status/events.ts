@@ -59,6 +59,8 @@ const shownAsState: readonly string[] = [
 export function warningsIn({ events, node, services }: NodeStatus, now: number): readonly ProblemLine[] {
   const current = events.filter(({ kind, subject, severity, at_ms }, index) => {
     if (severity === "info" || shownAsState.includes(kind)) return false
+    // It is over when it is reported.
+    if (kind === "site-restarted") return false
     if (kind === "service-lapsed" && !services.some(({ name }) => name === subject)) return false
     const successors = [kind, ...endsOf(kind)]
     if (events.slice(index + 1).some((each) => each.subject === subject && successors.includes(each.kind)))

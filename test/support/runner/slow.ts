@@ -103,6 +103,7 @@ export const slow: readonly string[] = [
   "simulation/services/unable",
   "simulation/services/watchdog",
   "simulation/services/what-if",
+  "simulation/status/blackout",
   "simulation/status/idle-work",
   "simulation/status/shedding",
   "simulation/status/state-copy",

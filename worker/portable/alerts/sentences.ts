@@ -53,7 +53,11 @@ const advisedAfterwards: readonly string[] = [
 /** The state of the incident in one line: `node a1 is down`, or `node a1 is back after 64 s`. */
 export function sentenceOf(incident: NotifiedIncident): string {
   const { phase, title, closure, lasted, kind } = incident
-  if (phase !== "resolved") return incident.isClearing ? `already over: ${inPast(incident)}` : title
+  const isBlackout = knownKind(kind) === "site-restarted"
+  if (phase !== "resolved")
+    return incident.isClearing || isBlackout ? `already over: ${inPast(incident)}` : title
+  // The event itself reported the recovery.
+  if (isBlackout && closure === "expired") return `${incident.subject} came back after its blackout`
   // These titles are written for the occasion.
   if (kind === "test" || closure === "rerouted") return title
   if (closure !== undefined) return `${closures[closure]}: ${title}`

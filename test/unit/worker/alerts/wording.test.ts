@@ -75,3 +75,12 @@ test("a resolution keeps the impact, also for a kind of a newer agent", () => {
   expect(headline(page)).toContain("ended: site south was silent")
   expect(detailOf(page, 0)).toBe("Services: web runs on a2.")
 })
+
+test("[A26] a blackout is paged as already over, and resolved after two minutes", () => {
+  const router = new Router().take(signal("site-restarted", "north"))
+  router.wait(120)
+  expect(router.sent.map(headline)).toEqual([
+    "[FIRING] critical grid: already over: site north was down completely and has restarted",
+    "[RESOLVED] critical grid: site north came back after its blackout",
+  ])
+})
