@@ -33,6 +33,17 @@ const recoveries: Readonly<Partial<Record<EventKind, string>>> = {
   "credential-expiring": "has expired or was revoked",
   "witness-quarantined": "is trusted again",
   "receiver-failing": "accepts notifications again, or was replaced",
+  "site-degraded": "has recovered from the reported problem",
+  "restart-blocked": "can restart its agent again",
+  "health-port-unbound": "listens on its health ports again",
+  "profile-unsuited": "suits its timing profile again",
+  "service-impaired": "no longer has a fault on one of its nodes",
+  "wan-drops-frames": "carries large frames between its sites again",
+  "sites-disagree": "has the same configuration at its sites again",
+  "change-unfinished": "no longer has an unfinished configuration change",
+  "standby-forgotten": "is no longer in standby",
+  "maintenance-forgotten": "is no longer in maintenance",
+  "service-maintenance-forgotten": "is no longer in maintenance",
 }
 
 const closures: Readonly<Record<Exclude<Closure, "rerouted">, string>> = {
