@@ -21,7 +21,7 @@ import { type Incident, isFiring, isMomentary, symptomOf } from "./incident.ts"
 import type { Notification, NotificationAction, NotifiedIncident } from "./notification.ts"
 import { groupLabels, type Target, timingsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
-import { bySameOutage, isPast } from "./same-outage.ts"
+import { bySameOutage, isPast, labelsToGroupBy } from "./same-outage.ts"
 import { holdsBack, mutedByTime, type Silence, type Suppression, suppression } from "./suppression.ts"
 
 /**
@@ -87,7 +87,7 @@ export function newGroup(key: string, target: Target, lead: Incident): Group {
 }
 
 export function groupKey(target: Target, incident: Incident, rules: AlertRules): string {
-  const values = groupLabels(target.route, rules).map((label) => incident.labels[label])
+  const values = groupLabels(target.route, rules).map((label) => labelsToGroupBy(incident)[label])
   return JSON.stringify([target.route, target.escalation, target.receiver, ...values])
 }
 

@@ -24,6 +24,7 @@ const coveredBy: Kinds = {
 
 /** These cover a kind only if it is a one-off or already over, and happened at about the same time. */
 const pastCoveredBy: Kinds = {
+  "site-restarted": ["site-silent"],
   "service-failed": ["node-down", "service-unable", "service-lapsed"],
   "service-lapsed": ["node-down", "service-unable", "service-failed"],
   "service-unable": ["node-down", "service-lapsed"],
@@ -79,6 +80,15 @@ function covers(other: Incident, incident: Incident, now: WallTime): boolean {
   return times.some(
     (at) => at !== undefined && Math.abs(at - (incident.beginnings.at(-1) ?? 0)) <= occasionMs,
   )
+}
+
+/** A blackout and the nodes that have not returned from it are both news, so they share one notification. */
+export function labelsToGroupBy({ labels }: Incident): Incident["labels"] {
+  return isBlackout(labels) ? { ...labels, kind: "node-down" } : labels
+}
+
+export function isBlackout({ kind }: { readonly kind: string }): boolean {
+  return knownKind(kind) === "site-restarted"
 }
 
 export function isPast(incident: Incident): boolean {

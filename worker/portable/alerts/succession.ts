@@ -3,11 +3,13 @@
  * A9). Pure. Of the groups with the same labels, at most one has not been notified, and only that one takes
  * new incidents.
  */
+
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import { type Group, newGroup } from "./groups.ts"
 import { type Incident, incidentId } from "./incident.ts"
 import { type Target, timingsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
+import { isBlackout } from "./same-outage.ts"
 
 interface Joining {
   readonly key: string
@@ -37,8 +39,12 @@ function sharedStart({ from, lookAt, escalation }: Group, { target, now }: Joini
 }
 
 /** `group_interval` limits the pages of one outage. An outage that is over does not delay the next one. */
-function quietUntil({ members, route }: Group, toldAt: WallTime, { incidents, rules }: Joining): number {
-  const lasts = Object.keys(members).some((id) => incidents.get(id)?.phase === "open")
+function quietUntil({ members, route }: Group, toldAt: WallTime, joining: Joining): number {
+  const { incident, incidents, rules } = joining
+  // A blackout is over when it is reported, and would be resolved before the wait is.
+  if (isBlackout(incident)) return 0
+  const told = Object.keys(members).flatMap((id) => incidents.get(id) ?? [])
+  const lasts = told.some((each) => each.phase === "open" && !isBlackout(each))
   return lasts ? toldAt + timingsOf(route, rules).group_interval : 0
 }
 

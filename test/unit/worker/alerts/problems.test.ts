@@ -142,6 +142,26 @@ describe("[A25] one outage pages a receiver once", () => {
     ])
   })
 
+  it.each([
+    [5, ["trigger site-restarted", "resolve site-restarted"]],
+    [60, ["trigger site-silent", "resolve site-silent"]],
+  ])("a blackout that ends %i s after the site was found silent", (seconds, expected) => {
+    const router = new Router()
+    router.take(signal("site-silent", site, { site })).wait(seconds)
+    router.take(signal("site-back", site, { site })).wait(2)
+    router.take(signal("site-restarted", site, { site })).wait(600)
+    expect(sent(router)).toEqual(expected)
+  })
+
+  it("a blackout shares its page with a node that stays away, and delays no later page", () => {
+    const router = new Router()
+    router.take(a1("node-down"), signal("site-restarted", site, { site })).wait(20)
+    expect(router.sent.map(({ incidents }) => incidents.length)).toEqual([2])
+    const later = new Router()
+    later.take(signal("site-restarted", site, { site })).wait(20)
+    expect(later.take(a1("node-down")).wait(10)).toEqual(["pager trigger: node a1 is down"])
+  })
+
   it("a lost quorum speaks for the lost node, which is sent if it outlasts it", () => {
     const router = new Router()
     router.take(a1("node-down")).wait(5)
