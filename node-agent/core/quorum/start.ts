@@ -38,6 +38,7 @@ export function startQuorum(
     witness: { ...initialWitness(witness?.incarnation, config.timings.summaryInterval, now), believeFrom },
     voiceRing: 0,
     memoVersion: 0,
+    // Set later if the stored state was lost, so that this node's vote does not count yet (`view.ts`).
     amnesiaUntil: undefined,
     withoutWitness: false,
     pinLost: pinLost === true,

@@ -93,9 +93,10 @@ export function boundHere({ node, now }: TicketsStep): readonly (readonly [numbe
  */
 export function onAnswer(step: TicketsStep, message: SiteMessage & { readonly kind: "pledge-answer" }): void {
   const { node, now } = step
-  // The voter knows that the epoch just below the requested one was released with all services stopped. A
-  // holder at the requested epoch then need not wait for the other sites' nodes to be fenced. The release is
-  // a fact about the past, so it stays true however late the answer is.
+  // A new holder normally starts a service only when the other sites' nodes are fenced, because they may
+  // still run it. It need not wait if the epoch just below its own was released with all services stopped.
+  // That covers earlier epochs too, because a site says so only if its own predecessors were fenced or had
+  // released in the same way. The release is a fact about the past, so it stays true however late it arrives.
   if (message.followsRelease === true)
     updateTicket(node, message.ticket, ({ releasedEpoch }) => ({
       releasedEpoch: epoch(Math.max(releasedEpoch, message.epoch - 1)),
