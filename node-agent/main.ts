@@ -12,6 +12,7 @@ const processes: Readonly<Record<string, (parameters: readonly string[]) => Prom
   "after-stop": async (parameters) => (await import("./processes/after-stop.ts")).afterStop(parameters),
   "gate-watcher": async (parameters) => (await import("./processes/gate-watcher.ts")).gateWatcher(parameters),
   "gate-test": async () => (await import("./processes/gate-test.ts")).gateTest(),
+  "start-check": async (parameters) => (await import("./cli/agent.ts")).startCheck.run(parameters),
   "spare-link": async (parameters) => (await import("./processes/spare-link.ts")).spareLink(parameters),
 }
 

@@ -52,6 +52,7 @@ export function isUnknownQuestion(error: string): boolean {
 
 /** Agents before 0.4.0 refuse to leave without a code. */
 export function codeOfAnswer(error: string): string | undefined {
+  if (error === "this agent does not support this query") return "older-agent"
   return error === "it is not in standby, or still runs a service" ? "not-idle" : undefined
 }
 

@@ -40,8 +40,11 @@ import type { ControlEffect, ControlSetup, FromControl, StatusReport, ToControl 
 import { MetricsServer } from "./metrics/server.ts"
 import { liftRealtimeLimit } from "./normal-limits.ts"
 import { OwnFile, runningConfiguration } from "./own-file.ts"
+import { NodeReceivers } from "./receivers/node-receivers.ts"
+import { ReceiverStore } from "./receivers/store.ts"
 import { Clones } from "./services/clones.ts"
 import { type RunnersOptions, ServiceRunners } from "./services/runners.ts"
+import { StartFiles } from "./start-files.ts"
 import { StatusBuilder } from "./status/builder.ts"
 import { ProblemReporter } from "./status/problems.ts"
 import { TraceFile } from "./trace-file.ts"
@@ -79,6 +82,7 @@ export class Control {
   readonly #nextSample = healthSampler(monotonicNow)
   readonly #leftovers: Promise<readonly Leftover[]>
   readonly #ownFile: OwnFile
+  readonly #startFiles: StartFiles
   #replicationPasswords: readonly string[]
   /** Why the local API is not listening, or empty. */
   #apiProblem = ""
@@ -107,6 +111,7 @@ export class Control {
         ? undefined
         : new TraceFile(setup.traceFile, (reason) => this.#unusable(setup.traceFile ?? "", reason))
     this.#witness = this.#derive((config) => this.#createWitness(config))
+    const store = new ReceiverStore(setup.stateDirectory, active.current.config.name)
     const { alertsFile: file } = setup
     this.#pages =
       file === undefined
@@ -119,6 +124,7 @@ export class Control {
                 stateDirectory: setup.stateDirectory,
                 log: this.#log,
                 unusable: (reason) => this.#unusable(file, reason),
+                added: () => store.receivers,
               }),
           )
     this.#hooks = new Hooks({
@@ -204,6 +210,15 @@ export class Control {
         ),
       (own, next) => own.configure(runningConfiguration(next)),
     )
+    const files = { ...setup, config: () => active.current.config }
+    this.#startFiles = new StartFiles({
+      ...files,
+      text: () => this.#api.configuration?.text,
+      replicationPasswords: () => this.#replicationPasswords,
+    })
+    this.#api.fileFaults = () => this.#startFiles.faults
+    const ask = (to: NodeConfig["id"], text: string) => this.#api.run({ kind: "ask", node: to, text })
+    this.#api.receivers = this.#pages && new NodeReceivers(node.name, this.#pages, { ...files, store, ask })
     this.#api.witness = this.#witness
     this.#api.outdatedKey = watchKeyFile(this.#setup.nodeKeyFile, () =>
       this.#publicKeyIn(this.#active.current.config),
@@ -339,6 +354,7 @@ export class Control {
 
   /** These parts also do their periodic work when they see a status. */
   #showEverySecond(status: StatusReport["status"]): void {
+    this.#api.receivers?.exchange.see(status.peers)
     this.#services.see(status)
     this.#shutdownOrder.see(status)
     this.#pages?.see(status, this.#problems.direct)
@@ -379,6 +395,7 @@ export class Control {
     this.#api.close()
     this.#fences.close()
     this.#machine.close()
+    this.#startFiles.close()
     const checksEnded = this.#checks.close()
     // A start that a previous control process left behind would otherwise finish after the stop.
     await this.#leftovers

@@ -25,6 +25,7 @@ import {
   refusedTarget,
   requestFor,
   skipReasonOf,
+  testNotifications,
   timeoutOf,
 } from "../paging/page.ts"
 import {
@@ -40,10 +41,13 @@ import {
   takeDue,
   withReceivers,
 } from "../paging/pager.ts"
+import type { FailingReceiver } from "../status/report/answer.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 import type { Log } from "./log-writer.ts"
 import { PagesFile } from "./pages-file.ts"
+import { LastDeliveries } from "./receivers/deliveries.ts"
 import { NodeRules } from "./receivers/node-rules.ts"
+import type { TestAttempt } from "./receivers/requests.ts"
 
 export interface DirectPagesOptions {
   readonly config: ClusterConfig
@@ -54,6 +58,8 @@ export interface DirectPagesOptions {
   readonly log: Log
   /** Called with the reason when the file cannot be used. */
   readonly unusable: (reason: string) => void
+  /** The receivers of `alerts add`, as the same array until they change. */
+  readonly added?: () => readonly Receiver[]
 }
 
 /**
@@ -67,6 +73,7 @@ type Due = ReturnType<typeof takeDue>["due"][number]
 
 export class DirectPages {
   readonly rules: NodeRules
+  readonly #deliveries = new LastDeliveries()
   readonly #options: DirectPagesOptions
   readonly #http = new HttpClient({ lookup: checkedLookup })
   #config: ClusterConfig
@@ -105,6 +112,35 @@ export class DirectPages {
     if (this.#file === undefined) return
     this.#observation = observationOf(status, this.#config, problems)
     this.#update()
+  }
+
+  get failing(): readonly FailingReceiver[] {
+    return this.#deliveries.failingOf(this.#file?.receivers ?? [])
+  }
+
+  /** Sends a test alert and its resolution, whether or not the witness is reachable. */
+  async test(receiver: Receiver, node: string): Promise<readonly TestAttempt[]> {
+    const attempts: TestAttempt[] = []
+    let reference: string | undefined
+    for (const notification of testNotifications(this.#config.name, receiver.name, wallNow(), node)) {
+      const { action } = notification
+      const startedAt = monotonicNow()
+      const request = await requestFor(notification, receiver, {
+        now: wallNow(),
+        reference,
+        rendering: "full",
+      })
+      const outcome = request && classify(receiver, await this.#ask(request, receiver), wallNow())
+      if (outcome?.kind === "delivered") reference = outcome.reference ?? reference
+      if (action === "trigger") this.#deliveries.note(receiver, outcome)
+      attempts.push({
+        action,
+        outcome: outcome?.kind ?? "not-sent",
+        reason: outcome?.reason ?? skipReasonOf(receiver, action),
+        ms: Math.round(elapsed(startedAt, monotonicNow())),
+      })
+    }
+    return attempts
   }
 
   close(): void {
@@ -146,6 +182,7 @@ export class DirectPages {
     const result: Result = { outcome, status, startedAt, now, chance: randomInt(2 ** 32) / 2 ** 32 }
     const { pager, ending } = settled(this.#pager, due, result, setting)
     this.#pager = pager
+    this.#deliveries.note(receiver, outcome)
     this.#logOutcome(notification, ending, outcome?.reason ?? skipReasonOf(receiver, notification.action))
     this.#update()
   }

@@ -26,13 +26,15 @@ export interface ControlSetup {
   readonly runtimeDirectory: string
   readonly stateDirectory: string
   readonly nodeKeyFile: string
+  /** The key for sending comes first. */
+  readonly ringKeyFiles: readonly string[]
   /** One for each ring key. New primaries use the first one (SPEC PG5). */
   readonly replicationPasswords: readonly string[]
   /** Certificates of the private CA that signed the witness's certificate, if there is one. */
   readonly witnessAuthorityFile: string | undefined
   /** Alert rules for direct paging. `undefined` if this node does not page. */
   readonly alertsFile: string | undefined
-  /** Programs to run on changes. It has already been verified that only root can replace them. */
+  /** Programs to run on changes. */
   readonly hooks: readonly string[]
   readonly logLevel: LogLevel
   readonly traceFile: string | undefined

@@ -18,7 +18,10 @@ export interface AlertFile {
   readonly warnings: readonly string[]
 }
 
-export { rulesBytesMax } from "../../worker/portable/alerts/rules/rules.ts"
+export { destinationOf } from "../../worker/portable/alerts/receivers/receiver.ts"
+export { testNotifications } from "../../worker/portable/alerts/receivers/test-notifications.ts"
+export { addReceiver } from "../../worker/portable/alerts/rules/addition.ts"
+export { noRules, parseReceiver, rulesBytesMax } from "../../worker/portable/alerts/rules/rules.ts"
 
 /**
  * Only root on this node can write the file, so receivers on the local network are allowed. Link-local

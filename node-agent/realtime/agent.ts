@@ -214,7 +214,7 @@ class Agent {
   #createControl({ config, document }: Configured): ControlLink {
     const { configFile, self, runtimeDirectory, stateDirectory, metrics } = this.#options
     const { nodeKeyFile, witnessAuthorityFile, alertsFile, hooks, logLevel, traceFile } = this.#options
-    const { ringKeys, discoverable } = this.#options
+    const { ringKeys, ringKeyFiles, discoverable } = this.#options
     return new ControlLink({
       start: () => this.#startControl(),
       setup: {
@@ -227,6 +227,7 @@ class Agent {
         metrics,
         discoverable,
         nodeKeyFile,
+        ringKeyFiles,
         witnessAuthorityFile,
         alertsFile,
         hooks,

@@ -31,8 +31,6 @@ export interface Launch extends Omit<ControlSetup, "replicationPasswords"> {
   readonly config: ClusterConfig
   /** Use the file even if the node's durable record holds another configuration. */
   readonly takeFile: boolean
-  /** The key for sending comes first. */
-  readonly ringKeyFiles: readonly string[]
   readonly scheduling: "auto" | "none"
   /** The CPUs to run on. Empty means all. */
   readonly processors: readonly number[]

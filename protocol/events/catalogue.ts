@@ -287,7 +287,7 @@ export const catalogue = catalogueOf({
     history: "omit-after-start",
   }),
   "file-unusable": happens("warning", "node", "cannot use one of its files", {
-    advice: "Correct the file or address that the event names. No service depends on it.",
+    advice: "Correct the file or address that the event names.",
   }),
   // Nodes report this and `clock-out-of-bounds` only after they have lasted for some time.
   "configuration-mismatch": opens("warning", "node", "has a different configuration than the other nodes", {

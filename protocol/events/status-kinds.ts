@@ -8,6 +8,9 @@ const day = millis(86_400_000)
 export const statusKinds = {
   // For problems that no other incident explains.
   "site-degraded": opens("warning", "site", "is not healthy", { advice: seeStatus, forMs: millis(20_000) }),
+  "receivers-differ": opens("warning", "site", "has nodes that cannot share their alert receivers", {
+    advice: "A node may be unable to page while the witness is unreachable. `quorumbeat status` says why.",
+  }),
   "restart-blocked": opens("warning", "node", "has an agent that will not start again", {
     advice:
       "Do not restart the agent or its machine yet. `quorumbeat status` there names the file to repair.",

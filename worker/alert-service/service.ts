@@ -15,10 +15,10 @@ import {
   readTimeCursor,
   type TimeCursor,
 } from "../common/page.ts"
-import { type Incident, incidentId, isFiring, type PlacedEvent } from "../portable/alerts/incident.ts"
-import type { Notification, NotifiedIncident } from "../portable/alerts/notification.ts"
+import { type Incident, isFiring, type PlacedEvent } from "../portable/alerts/incident.ts"
 import type { QueuedNotification } from "../portable/alerts/outbox/state.ts"
 import { describeReceiver } from "../portable/alerts/receivers/receiver.ts"
+import { testNotifications } from "../portable/alerts/receivers/test-notifications.ts"
 import { adviceOnMatchers, type KnownNames } from "../portable/alerts/rules/advice.ts"
 import { formatMatcher } from "../portable/alerts/rules/matchers.ts"
 import type { TargetPolicy } from "../portable/alerts/target.ts"
@@ -366,43 +366,4 @@ function pageOf(publicUrl: string | undefined, cluster: string): string | undefi
   return publicUrl === undefined
     ? undefined
     : `${publicUrl.replace(/\/+$/, "")}/dashboard/${cluster}/incidents`
-}
-
-function testNotifications(cluster: string, receiver: string, now: WallTime): [Notification, Notification] {
-  const id = incidentId(cluster, "test", receiver, String(now))
-  const incident: NotifiedIncident = {
-    id,
-    phase: "open",
-    kind: "test",
-    severity: "info",
-    subject: `receiver ${receiver}`,
-    title: "this is a test, nothing is wrong",
-    detail: "sent by quorumbeat alerts test; the next notification resolves it",
-    site: undefined,
-    node: undefined,
-    openedAt: now,
-    resolvedAt: undefined,
-    acknowledgedBy: undefined,
-  }
-  const opened: Notification = {
-    id: `${id.slice(0, 16)}-${receiver}-test-trigger`,
-    action: "trigger",
-    cluster,
-    receiver,
-    dedupKey: `${cluster}:${id}`,
-    incidents: [incident],
-    omitted: 0,
-    repeat: 0,
-    escalation: 0,
-    at: now,
-    link: undefined,
-    test: true,
-  }
-  const ended: Notification = {
-    ...opened,
-    id: `${id.slice(0, 16)}-${receiver}-test-resolve`,
-    action: "resolve",
-    incidents: [{ ...incident, phase: "resolved", resolvedAt: now }],
-  }
-  return [opened, ended]
 }

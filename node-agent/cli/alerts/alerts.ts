@@ -7,6 +7,7 @@ import type { Result } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { exitStatus, failure, usageFailure } from "../../host/output.ts"
 import { type ApiCall, callWitness, type WitnessApi } from "../../host/witness/api.ts"
+import { agentOption } from "../agent-client.ts"
 import {
   action,
   type Description,
@@ -17,12 +18,15 @@ import {
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { operatorName } from "../operator/name.ts"
+import { configOption } from "../paths.ts"
 import { readDuration, readTime } from "../time.ts"
 import { findWitnessHere, witnessOptions } from "../witness/client.ts"
 import { add, remove } from "./add.ts"
 import { rehearseFile } from "./dry-run.ts"
+import { findNodes } from "./nodes.ts"
 import { checkRules, checkRulesAnywhere, putRules, readRulesFile } from "./rules-file.ts"
 import * as screen from "./screen.ts"
+import { test } from "./test.ts"
 
 const byOption = {
   by: { value: "NAME", about: "your name for the history (default: your login name, also under sudo)" },
@@ -91,13 +95,7 @@ export const alerts = command("alerts", {
       ask: (api, [id]) => call(api, "DELETE", `silences/${encodeURIComponent(id)}`),
       text: screen.silence,
     }),
-    test: request({
-      summary: "send a test alert, resolve it, and show the results",
-      changes: true,
-      words: ["RECEIVER"],
-      ask: (api, [name]) => call(api, "POST", `receivers/${encodeURIComponent(name)}/test`),
-      text: screen.tested,
-    }),
+    test,
     deliveries: request({
       summary: "list the notifications with their attempts",
       options: { state: { value: "pending|delivered|dead|dropped", about: "only those in this state" } },
@@ -135,8 +133,15 @@ export const alerts = command("alerts", {
       summary: "replace the alert rules",
       changes: true,
       words: ["FILE"],
-      options: { yes: { about: "also accept a file that has no receiver" } },
-      ask: (api, [file], { yes }) => applyRules(api, readRulesFile(file), { yes }),
+      options: { yes: { about: "also accept a file that has no receiver" }, ...agentOption, ...configOption },
+      async ask(api, [file], values) {
+        const text = readRulesFile(file)
+        const applied = await applyRules(api, text, values)
+        if (applied.kind === "error") return applied
+        const nodes = await findNodes(api.cluster, values)
+        if (nodes.kind === "ok") await nodes.value.follow(text)
+        return applied
+      },
       text: screen.taken,
     }),
     "dry-run": request({
@@ -166,6 +171,7 @@ function request<Answer, const Described extends Options, const Names extends re
     ...rest,
     options: { ...options, ...witnessOptions } as Described & typeof witnessOptions,
     json: "document",
+    worksWithoutAgent: true,
     async run({ words, values, show }) {
       const api = await findWitnessHere(values as Values<typeof witnessOptions>)
       const answer = await ask(api, words, values as Values<Described>)

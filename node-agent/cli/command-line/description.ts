@@ -73,6 +73,8 @@ export interface Description<
    * output gets one document: `changed`, and the fields of `show` and `noteFields` (see `outcome.ts`).
    */
   readonly changes?: true
+  /** The command does a part of its work for a user who may not use the agent. */
+  readonly worksWithoutAgent?: true
   readonly actions?: Readonly<Record<string, Description>>
   /** Accepts and ignores the options of sibling actions, as earlier releases did. Actions inherit it. */
   readonly ignoresOtherOptions?: true

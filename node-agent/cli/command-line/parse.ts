@@ -73,7 +73,8 @@ function dispatch(
   const { words, values } = parse(entry, parameters, ignored)
   // A user without access hears that before any question.
   const runtimeDirectory = values["runtime-dir"]
-  if (description.changes && typeof runtimeDirectory === "string") requireAgentAccess(runtimeDirectory)
+  if (description.changes && !description.worksWithoutAgent && typeof runtimeDirectory === "string")
+    requireAgentAccess(runtimeDirectory)
   const isJson = values.json === true
   const show: Show = (data, text) => {
     if (isJson) printJson(data, description.json === "document" ? 2 : undefined)

@@ -1,6 +1,7 @@
 /** `quorumbeat invite`: lets one more node join this cluster, with a single-use token. */
 
 import { randomBytes } from "node:crypto"
+import { existsSync } from "node:fs"
 import packageJson from "../../../package.json" with { type: "json" }
 import { urlAt } from "../../../protocol/configuration/change/change.ts"
 import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
@@ -183,6 +184,7 @@ export async function admitOne(invite: Invite): Promise<number> {
   const witnessAuthority = authorityText(invite.authorityFile)
   trustAuthority(invite.authorityFile)
   const witnessCredential = savedOnNode(config, invite.configFile)?.credential
+  const hasAlertsFile = existsSync(defaultPaths.alerts)
   const site = invite.site ?? self.site
   const paths = new Paths({ self, site, runtimeDirectory: isRunning ? invite.runtimeDirectory : undefined })
   await prepareSite(invite, config, paths, isRunning)
@@ -239,7 +241,7 @@ export async function admitOne(invite: Invite): Promise<number> {
         const next = admitted.kind === "ok" ? readEditedText(admitted.value.configuration) : admitted
         if (next.kind === "ok") config = next.value
         return admitted.kind === "ok"
-          ? ok({ ...admitted.value, witnessAuthority, witnessCredential })
+          ? ok({ ...admitted.value, witnessAuthority, witnessCredential, hasAlertsFile })
           : admitted
       },
     }

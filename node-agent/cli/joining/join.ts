@@ -9,6 +9,7 @@ import { urlAt } from "../../../protocol/configuration/change/change.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { commonVersion, protocolVersions } from "../../../protocol/version.ts"
+import { receiversFileName } from "../../control/receivers/store.ts"
 import { fileWithKey } from "../../host/files/node-key-files.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
 import { ringKeyCompanions } from "../../host/files/ring-keys.ts"
@@ -42,6 +43,7 @@ import { agreeTo, type Fitness, fitnessFor } from "./fitness.ts"
 import { suggestMetro } from "./metro-suggestion.ts"
 import { noteNode, prepareNodeKey, prepareState } from "./node-files.ts"
 import { testedAddresses } from "./reachability.ts"
+import { stopRunningUnits } from "./running-units.ts"
 import { nextSteps } from "./site-checks.ts"
 import { startAgent } from "./start-agent.ts"
 
@@ -63,8 +65,9 @@ Before anything changes, the command checks versions, names and clocks, that thi
 none of the cluster's virtual IPs, and that full-size datagrams arrive in both directions, over each link and between this
 machine and each node of other sites. It refuses to join if the inviting node reaches the witness and this machine does not.
 It warns if this machine cannot run the cluster's services, watchdog or fence agents, or if a service would lose its failover.
-The witness's private CA and the cluster's credential are copied from the inviting node. On a terminal, the command then
-starts the agent.`,
+The witness's private CA and the cluster's credential are copied from the inviting node. Units of the cluster's services
+that run on this machine are stopped. On a terminal, the command then starts the agent, which gets the alert receivers from
+the other nodes.`,
   words: ["[TOKEN]"],
   options: {
     node: { value: "NAME", about: "name of this node (default: the host name)" },
@@ -145,6 +148,8 @@ starts the agent.`,
       )
     // Without a record, a node that joins a running cluster waits before it votes.
     mkdirSync(values["state-dir"], { recursive: true, mode: 0o700 })
+    // Those of an earlier cluster with this name would spread. The agent gets the right ones from its peers.
+    removeQuietly(resolve(values["state-dir"], receiversFileName))
     if (admission.isNew || admission.isNewSite)
       await prepareState(values["state-dir"], config, findSelf(config, name), !admission.isNew)
     mkdirSync(dirname(values.config), { recursive: true })
@@ -161,7 +166,12 @@ starts the agent.`,
       )
       if (late !== undefined) print(`witness     WARNING: ${late}`)
     }
+    if (admission.hasAlertsFile && !existsSync(defaultPaths.alerts))
+      print({
+        warning: `copy ${defaultPaths.alerts} from ${welcome.node}, or this node will not page its receivers`,
+      })
     await disableHere(enabled)
+    if (!admission.isNew) await stopRunningUnits(config, findSelf(config, name))
     print("")
     if (!(await startAgent(config, name, values)))
       print(`${name} is a node of cluster ${config.name}; start its agent: systemctl enable --now quorumbeat`)

@@ -7,6 +7,7 @@ import type { StatusAnswer } from "../../status/report/answer.ts"
 import type { ServiceOutlook } from "../../status/report/outlook.ts"
 import type { NodeHealth, NodeStatus } from "../../status/report/status.ts"
 import { dataWords, undetectedWords } from "../../status/verdict/services/copies.ts"
+import { pagingWarnings } from "../../status/verdict/setup-faults.ts"
 import { deferredWords, duration, shownReason } from "../../status/verdict/words.ts"
 import { paint } from "../colour.ts"
 import { labelled, table } from "../table.ts"
@@ -36,7 +37,10 @@ export function formatDetails(answer: StatusAnswer, config: ClusterConfig | unde
     ...lastRunLines(answer),
     ...clusterLines(answer),
     ...rightsLines(status),
-    ...labelled(paint("warning", "warnings"), warningsIn(status, now).flatMap(withFix)),
+    ...labelled(
+      paint("warning", "warnings"),
+      [...pagingWarnings(answer), ...warningsIn(status, now)].flatMap(withFix),
+    ),
     "",
     ...hostLines(answer),
     ...eventLines(status),

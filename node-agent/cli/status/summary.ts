@@ -6,6 +6,7 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { StatusAnswer } from "../../status/report/answer.ts"
 import type { NodeStatus, ServiceEntry } from "../../status/report/status.ts"
+import { pagingWarnings } from "../../status/verdict/setup-faults.ts"
 import { explainsOutage, judge, type Verdict } from "../../status/verdict/verdict.ts"
 import { deferredWords, listOf, shownReason } from "../../status/verdict/words.ts"
 import { paint } from "../colour.ts"
@@ -32,7 +33,10 @@ export function formatSummary(answer: StatusAnswer, config: ClusterConfig | unde
     ...labelled(paint("warning", "links"), linkDoubts(status).flatMap(withFix)),
     ...labelled("tickets", ticketLines(status)),
     ...labelled("witness", witnessLines(status)),
-    ...labelled(paint("warning", "warnings"), warningsIn(status, now).flatMap(withFix)),
+    ...labelled(
+      paint("warning", "warnings"),
+      [...pagingWarnings(answer), ...warningsIn(status, now)].flatMap(withFix),
+    ),
   ].join("\n")
 }
 

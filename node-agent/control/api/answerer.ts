@@ -42,6 +42,8 @@ export function answerersOf(parts: Parts): (from: NodeId) => Answerer {
     overview: (answer) => siteReport(answer, active.current.config, wallNow()),
     instance: api.instance,
     preflight: (question) => preflight.answer(from, question, active.current.config, node.id),
+    receivers: async (question) =>
+      api.receivers?.answer({ ...question, from }) ?? { error: "this node does not page" },
     leave: () => {
       log("info", "stop-requested", { by: from })
       services.guards.release()

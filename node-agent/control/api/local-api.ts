@@ -27,6 +27,7 @@ import { monotonicNow } from "../../host/kernel/clock.ts"
 import type {
   ActiveVirtualIps,
   FailedStop,
+  FileFault,
   Impairment,
   StatusAnswer,
   SuccessorRun,
@@ -36,6 +37,8 @@ import type { NodeStatus } from "../../status/report/status.ts"
 import type { HistoryEntry } from "../history/history.ts"
 import type { FromControl, StatusReport } from "../messages.ts"
 import type { RunningConfiguration } from "../own-file.ts"
+import type { NodeReceivers } from "../receivers/node-receivers.ts"
+import { receiverRequestSchema } from "../receivers/requests.ts"
 import { statusDelay } from "../status/reporter.ts"
 import { parseCommand } from "./command-schema.ts"
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "./instance-requests.ts"
@@ -79,6 +82,8 @@ export class LocalApi {
   virtualIps: (status: NodeStatus) => readonly ActiveVirtualIps[] = () => []
   unacceptedKey: () => StatusAnswer["unaccepted_key"] = () => undefined
   outdatedKey: () => StatusAnswer["outdated_key"] = () => undefined
+  fileFaults: () => readonly FileFault[] = () => []
+  receivers: NodeReceivers | undefined
   areDropInsPending = (): boolean => false
   failedStops: () => readonly FailedStop[] = () => []
   impairments: () => readonly Impairment[] = () => []
@@ -212,6 +217,7 @@ export class LocalApi {
     else if (route === "GET /v1/history") await this.#answerHistory(response, query)
     else if (route === "POST /v1/commands") await this.#answerCommand(request, response)
     else if (route === "POST /v1/instances") this.#answerInstance(request, response)
+    else if (route === "POST /v1/receivers") await this.#answerReceivers(request, response)
     else if (route === "POST /v1/blackbox")
       await this.#answerWith(response, () => this.#run(this.#keepRecord, commandTimeout))
     else answer(response, 404, { error: "no such resource" })
@@ -256,6 +262,7 @@ export class LocalApi {
     const witness_location = this.witness?.location
     const failedStops = this.failedStops()
     const impairments = this.impairments()
+    const fileFaults = [...this.fileFaults(), ...(this.receivers?.fileFaults ?? [])]
     const unbound = this.unboundHealthPorts()
     return {
       age_ms: ageOf({ at }),
@@ -268,6 +275,8 @@ export class LocalApi {
       witness_second_answer_ms: this.witness?.answerTimes[1],
       unaccepted_key: this.unacceptedKey(),
       outdated_key: this.outdatedKey(),
+      file_faults: fileFaults.length > 0 ? fileFaults : undefined,
+      ...this.receivers?.status,
       failed_stops: failedStops.length > 0 ? failedStops : undefined,
       impairments: impairments.length > 0 ? impairments : undefined,
       virtual_ips: virtualIps.length > 0 ? virtualIps : undefined,
@@ -288,6 +297,13 @@ export class LocalApi {
     const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), instanceRequestSchema), body)
     if (parsed.success) answer(response, 200, this.instance(parsed.output))
     else answer(response, 400, { error: "the body is not a valid request" })
+  }
+
+  async #answerReceivers({ body }: ReceivedRequest, response: ServerResponse): Promise<void> {
+    const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), receiverRequestSchema), body)
+    if (!parsed.success) answer(response, 400, { error: "the body is not a valid request" })
+    else if (this.receivers === undefined) answer(response, 503, { error: "this node does not page" })
+    else answer(response, 200, await this.receivers.answer(parsed.output))
   }
 
   async #answerCommand(request: ReceivedRequest, response: ServerResponse): Promise<void> {

@@ -15,6 +15,7 @@ import { type ForwardingQuestion, forwardingQuestions } from "../api/forwarding.
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "../api/instance-requests.ts"
 import { placementsIn } from "../api/rehearsal.ts"
 import { type PreflightAnswer, type PreflightQuestion, preflightQuestions } from "../preflight/questions.ts"
+import { type ReceiverQuestion, receiverQuestions } from "../receivers/requests.ts"
 import { type HistoryEntry, withStatesAt } from "./history.ts"
 
 /** The queries that a node answers. */
@@ -38,6 +39,7 @@ export interface Answerer {
   readonly instance: (request: InstanceRequest) => InstanceAnswer
   readonly preflight: (question: PreflightQuestion) => Promise<PreflightAnswer>
   readonly forwarded: (question: ForwardingQuestion) => Promise<object>
+  readonly receivers: (question: ReceiverQuestion) => Promise<object>
   /** Stops the agent, as SIGTERM does. */
   readonly leave: () => void
   readonly isRehearsing: () => Promise<boolean>
@@ -83,6 +85,7 @@ const questionSchema = v.variant("kind", [
   probeQuestion,
   instanceRequestSchema,
   ...preflightQuestions,
+  ...receiverQuestions,
   // Whether the node reaches any host through the interface of this link, numbered from 1 (SPEC G8.6).
   v.object({ kind: v.literal("reach"), link: v.number() }),
   // Which of these virtual IPs the machine uses for itself, one sentence each.
@@ -106,6 +109,8 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
     return asciiJson(await answerer.preflight(question.output))
   if (question.output.kind === "command-part" || question.output.kind === "command-run")
     return asciiJson(await answerer.forwarded(question.output))
+  if (v.is(v.union(receiverQuestions), question.output))
+    return asciiJson(await answerer.receivers(question.output))
   if (question.output.kind === "packed-status") return asciiJson(packed(answerer.status()))
   if (question.output.kind === "leave") return asciiJson(leaveIfIdle(answerer))
   if (question.output.kind === "reach") return asciiJson(await answerer.reaches(question.output.link))

@@ -3,6 +3,7 @@
  * key that matches the configuration, so it can start no matter where the command was interrupted.
  */
 import { existsSync } from "node:fs"
+import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { readNodeKey } from "./key.ts"
 
 /** The key file itself, and the copies of the old and the new key. */
@@ -16,6 +17,17 @@ export function fileWithKey(file: string, publicKey: string | undefined): string
     const key = readNodeKey(each)
     return key.kind === "ok" && key.value.publicKey === publicKey
   })
+}
+
+/** Why the agent of `self` cannot start with this key file. */
+export function nodeKeyProblem(file: string, config: ClusterConfig, self: NodeConfig): string | undefined {
+  const key = readNodeKey(file)
+  if (key.kind === "error") return key.error
+  if (fileWithKey(file, self.publicKey) !== undefined) return undefined
+  return (
+    `${file}: not the key of node ${self.name}; its public key is ${key.value.publicKey}, ` +
+    `but cluster ${config.name} has ${self.publicKey}`
+  )
 }
 
 /** Whether the key file has a new key that the cluster has not accepted. */

@@ -4,6 +4,8 @@
  *
  * The frames that carry them are sealed with the old ring key. An attacker who has that key learns nothing
  * from these frames, and can neither request nor forge a copy.
+ *
+ * The secrets of alert receivers travel in the same way (SPEC A30).
  */
 import {
   createCipheriv,
@@ -28,6 +30,7 @@ export interface Transfer {
   readonly receiver: NodeId
   /** The node that has it. */
   readonly sender: NodeId
+  /** The name of the ring key, or of another secret. */
   readonly key: RingKeyName
 }
 
@@ -42,12 +45,27 @@ export function writeRequest(transfer: Transfer, signing: KeyObject): OpenReques
   return { ...transfer, text: signed([own], "request", transfer, signing), secret: privateKey }
 }
 
-/** Encrypts `key` for the requesting node. `publicKey` is that node's key from the configuration. */
+/** `publicKey` is the requesting node's key from the configuration. */
+interface SealingKeys {
+  readonly publicKey: string
+  readonly signing: KeyObject
+}
+
+/** Encrypts `key` for the requesting node. */
 export function sealCopy(
   transfer: Transfer,
   key: RingKey,
   request: string,
-  { publicKey, signing }: { readonly publicKey: string; readonly signing: KeyObject },
+  keys: SealingKeys,
+): Result<string, string> {
+  return sealText(transfer, formatRingKey(key), request, keys)
+}
+
+export function sealText(
+  transfer: Transfer,
+  text: string,
+  request: string,
+  { publicKey, signing }: SealingKeys,
 ): Result<string, string> {
   const [theirs] = partsOf(request, "request", transfer, publicKey) ?? []
   if (theirs === undefined) return err("the request is not signed with that node's key")
@@ -55,12 +73,19 @@ export function sealCopy(
   const own = rawOf(pair.publicKey)
   const sealing = sealingKey(pair.privateKey, theirs, transfer)
   const cipher = createCipheriv(algorithm, sealing, onlyNonce)
-  const sealed = Buffer.concat([cipher.update(formatRingKey(key)), cipher.final(), cipher.getAuthTag()])
+  const sealed = Buffer.concat([cipher.update(text), cipher.final(), cipher.getAuthTag()])
   return ok(signed([own, sealed.toString("base64url"), theirs], "copy", transfer, signing))
 }
 
 /** `publicKey` is the key of the node that sent the copy. */
 export function openCopy(request: OpenRequest, copy: string, publicKey: string): Result<RingKey, string> {
+  const text = openText(request, copy, publicKey)
+  const key = text.kind === "ok" ? parseRingKey(text.value.trim()) : text
+  if (key.kind === "error") return key
+  return ringKeyName(key.value) === request.key ? key : err("the copy is not the requested key")
+}
+
+export function openText(request: OpenRequest, copy: string, publicKey: string): Result<string, string> {
   const [theirs = "", sealed = "", asked] = partsOf(copy, "copy", request, publicKey) ?? []
   const [own] = request.text.split(" ")
   if (asked === undefined || asked !== own)
@@ -68,10 +93,7 @@ export function openCopy(request: OpenRequest, copy: string, publicKey: string):
   const bytes = Buffer.from(sealed, "base64url")
   const decipher = createDecipheriv(algorithm, sealingKey(request.secret, theirs, request), onlyNonce)
   decipher.setAuthTag(bytes.subarray(-tagBytes))
-  const text = `${decipher.update(bytes.subarray(0, -tagBytes))}${decipher.final()}`
-  const key = parseRingKey(text.trim())
-  if (key.kind === "error") return key
-  return ringKeyName(key.value) === request.key ? key : err("the copy is not the requested key")
+  return ok(`${decipher.update(bytes.subarray(0, -tagBytes))}${decipher.final()}`)
 }
 
 const algorithm = "aes-256-gcm"

@@ -88,6 +88,8 @@ export interface Admission {
   readonly witnessAuthority?: string | undefined
   /** The cluster's credential for the witness, if the inviting node has one. */
   readonly witnessCredential?: string | undefined
+  /** The inviting node has hand-written alert rules, which are its own and are not copied. */
+  readonly hasAlertsFile?: boolean
   /** The cluster has never run, so no vote can have been cast. */
   readonly isNew: boolean
   /** The node is alone at a site that is on no ticket, so it has cast no vote either. */

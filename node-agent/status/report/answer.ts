@@ -24,6 +24,12 @@ export interface StatusAnswer {
   readonly unaccepted_key?: string | undefined
   /** The key file of this node, if the active configuration has replaced its key. */
   readonly outdated_key?: string | undefined
+  /** Files that the agent reads at its start and cannot use (SPEC H25). Left out if there are none. */
+  readonly file_faults?: readonly FileFault[] | undefined
+  /** Receivers that did not accept this node's last direct notification. Left out if there are none. */
+  readonly failing_receivers?: readonly FailingReceiver[] | undefined
+  /** Peers with which this node cannot share its direct receivers (SPEC A30). Left out if there are none. */
+  readonly unequal_receivers?: readonly UnequalReceivers[] | undefined
   /** Services that a change has removed or replaced and that this node cannot stop (SPEC H21). */
   readonly failed_stops?: readonly FailedStop[] | undefined
   /** Problems of services that keep running on this node (SPEC G8.9). Left out if there are none. */
@@ -36,6 +42,32 @@ export interface StatusAnswer {
   readonly successor_runs?: readonly SuccessorRun[]
   /** For running services whose addresses depend on the node. Left out if there are none. */
   readonly virtual_ips?: readonly ActiveVirtualIps[] | undefined
+}
+
+export interface FileFault {
+  readonly role:
+    | "configuration"
+    | "options"
+    | "node-key"
+    | "ring-key"
+    | "state"
+    | "witness-ca"
+    | "hook"
+    | "alerts"
+    | "receivers"
+  readonly file: string
+  /** Begins with a path. */
+  readonly reason: string
+}
+
+export interface FailingReceiver {
+  readonly receiver: string
+  readonly reason: string
+}
+
+export interface UnequalReceivers {
+  readonly node: string
+  readonly reason: string
 }
 
 /** A service that may still run on absent nodes of the site, even if the members stop it. */

@@ -16,6 +16,7 @@ import { profileFaults } from "./profile.ts"
 import { checkProblems } from "./services/checks.ts"
 import { findingProblems } from "./services/findings.ts"
 import { pointerProblems } from "./services/pointers.ts"
+import { setupFaults } from "./setup-faults.ts"
 import { stalledWrites } from "./site-loss.ts"
 import type { Problem } from "./verdict.ts"
 
@@ -37,6 +38,7 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
     ...(status.failed_stops_on ?? []).map((node) => problemOf({ code: "leftover-on-peer", node })),
     ...(keyFile === undefined ? [] : [problemOf({ code: "key-unaccepted", file: keyFile }, from)]),
     ...outdatedKey(answer, from),
+    ...setupFaults(answer),
     ...cutPaths(status),
     ...witnessFaults(status, from),
     ...clock_problems.map((detail, index) =>

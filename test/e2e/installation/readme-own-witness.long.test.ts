@@ -111,6 +111,31 @@ it("a power cut causes a failover and an alert, and the service moves back", asy
   await servedBy(containers, "a1")
 })
 
+it("[A30] a replacement gets the receiver, and its running nginx is no split brain", async () => {
+  await healthy()
+  await a2.must("systemctl stop quorumbeat")
+  await a2.must(
+    "rm -rf /etc/quorumbeat/* /var/lib/quorumbeat/* /run/quorumbeat/* /{etc,run}/systemd/system/nginx.service.d",
+  )
+  await a2.must("systemctl daemon-reload && systemctl enable --now nginx && systemctl is-active nginx")
+  await a1.must("systemd-run -p StandardOutput=file:/run/invite quorumbeat invite --replace a2 --yes")
+  const command = (await a1.until("grep -o -m1 'quorumbeat join [^ ]*' /run/invite")).trim()
+  expect(await a2.must(`${command} --yes`)).toContain("stopped: nginx.service on a2")
+  await a2.must("systemctl start quorumbeat")
+  await healthy()
+  await a1.until("quorumbeat alerts test webhook | grep -E 'from a2 +trigger +delivered'")
+  expect(await a1.must("quorumbeat alerts list --all")).not.toContain("split brain")
+})
+
+it("[H25] a typo in the unit's options is paged before the next start", async () => {
+  const before = await a2.must("cat /etc/default/quorumbeat")
+  a2.write("/etc/default/quorumbeat", `${before}QUORUMBEAT_OPTIONS="--metrcs 10.0.0.2"\n`)
+  await received(/"restart-blocked".*--metrcs/)
+  a2.write("/etc/default/quorumbeat", `${before}QUORUMBEAT_OPTIONS="--metrics 10.0.0.2"\n`)
+  await healthy()
+  a2.write("/etc/default/quorumbeat", before)
+})
+
 it("a node reports the loss of the witness", async () => {
   await healthy()
   await witness.must("systemctl stop quorumbeat-witness")

@@ -112,15 +112,6 @@ describe("an agent does not start", () => {
     expect(status).toBe(2)
     expect(message).toContain("not the key of node a1")
   })
-
-  it("[H18] with a hook that others than root may replace", async () => {
-    const hook = hookIn(lab.cluster.layout.directory)
-    chmodSync(hook, 0o777)
-    const { status, message } = await failedStart()
-    chmodSync(hook, 0o755)
-    expect(status).toBe(2)
-    expect(message).toContain(`${hook}: group or others may write it (mode 0777); run \`chmod go-w ${hook}\``)
-  })
 })
 
 describe("an agent exits before it has joined a ring", () => {

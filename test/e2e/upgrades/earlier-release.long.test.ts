@@ -60,7 +60,7 @@ it("commands work with an agent of 0.1.0, or say that it is too old", async () =
 it("an agent starts with a comment in Latin-1 in its alert rules", async () => {
   const agent = lab.agent("a2")
   writeFileSync(agent.alertsFile, Buffer.from("# für die Bereitschaft\n", "latin1"), { mode: 0o600 })
-  onTestFinished(() => rmSync(agent.alertsFile))
+  onTestFinished(() => writeFileSync(agent.alertsFile, ""))
   await agent.stop(timeout)
   agent.install(lab.program)
   agent.start()

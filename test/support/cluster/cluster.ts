@@ -148,6 +148,10 @@ export class Cluster {
     if (this.#plan.machines !== undefined) this.#way = new WitnessWay(this.machines, this.layout)
   }
 
+  get program(): string {
+    return this.#plan.program
+  }
+
   startAgents(): void {
     for (const agent of this.agents) agent.start()
   }

@@ -197,6 +197,7 @@ function agentOf(scripts: Scripts, witness?: object) {
         replicationPasswords: [],
         witnessAuthorityFile: undefined,
         alertsFile: undefined,
+        ringKeyFiles: [],
         hooks: [],
         metrics: undefined,
         discoverable: "none",

@@ -251,6 +251,7 @@ function linked() {
       replicationPasswords: [],
       witnessAuthorityFile: undefined,
       alertsFile: undefined,
+      ringKeyFiles: [],
       hooks: [],
       metrics: undefined,
       discoverable: "none",

@@ -34,6 +34,7 @@ const recoveries: Readonly<Partial<Record<EventKind, string>>> = {
   "witness-quarantined": "is trusted again",
   "receiver-failing": "accepts notifications again, or was replaced",
   "site-degraded": "has recovered from the reported problem",
+  "receivers-differ": "has the same alert receivers on its nodes again",
   "restart-blocked": "can restart its agent again",
   "health-port-unbound": "listens on its health ports again",
   "profile-unsuited": "suits its timing profile again",

@@ -13,6 +13,7 @@ import { networkProblems } from "./network.ts"
 import { quorumProblems } from "./quorum.ts"
 import { replicaProblems } from "./replicas.ts"
 import { serviceProblems } from "./services.ts"
+import { setupProblems } from "./setup.ts"
 import { strayProblems } from "./strays.ts"
 import { witnessProblems } from "./witness.ts"
 
@@ -24,6 +25,7 @@ export const problems = {
   ...networkProblems,
   ...witnessProblems,
   ...machineProblems,
+  ...setupProblems,
   ...changeProblems,
 }
 

@@ -39,7 +39,7 @@ const mentions = [
   "protocol/configuration/keys.ts: keygen --witness",
   "protocol/proof-sheet/failover.ts: fence confirm",
   "protocol/proof-sheet/failover.ts: service accept-loss",
-  "worker/alert-service/service.ts: alerts test",
+  "worker/portable/alerts/receivers/test-notifications.ts: alerts test",
 ]
 
 const isPlaceholder = (word: string): boolean => /[A-Z]{2}/.test(word)

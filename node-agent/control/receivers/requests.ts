@@ -1,0 +1,59 @@
+/** What commands and other nodes ask about a node's direct receivers (SPEC A30). */
+import * as v from "valibot"
+
+/** These pass through the core, so neither they nor their answers may contain a readable secret. */
+export const receiverQuestions = [
+  // Compares two copies. If they differ, the answer has this node's, encrypted for `request`.
+  v.object({ kind: v.literal("receivers-copy"), digest: v.string(), request: v.string() }),
+  v.object({ kind: v.literal("receivers-list") }),
+  // Starts a test. The caller repeats the question with the same `id` until the answer has `attempts`.
+  v.object({ kind: v.literal("receivers-test"), name: v.string(), id: v.string() }),
+] as const
+export type ReceiverQuestion = v.InferOutput<(typeof receiverQuestions)[number]>
+
+/** The body of `POST /v1/receivers`, which stays in the control process. */
+export const receiverRequestSchema = v.variant("kind", [
+  receiverQuestions[1],
+  receiverQuestions[2],
+  // With `isWhole`, settings that are left out are not kept.
+  v.object({
+    kind: v.literal("add"),
+    settings: v.record(v.string(), v.unknown()),
+    isWhole: v.optional(v.boolean()),
+  }),
+  // With `isKnown`, a receiver that this node has not heard of yet is removed too.
+  v.object({ kind: v.literal("remove"), name: v.string(), isKnown: v.boolean() }),
+])
+export type ReceiverRequest = v.InferOutput<typeof receiverRequestSchema>
+
+export interface CopyAnswer {
+  readonly digest: string
+  readonly copy?: string
+  /** Why the answering node could not take the asking node's copy at its last attempt. */
+  readonly fault?: string | undefined
+}
+
+export interface ListAnswer {
+  readonly digest: string
+  /** Names from `alerts add`. */
+  readonly added: readonly string[]
+  /** Names from the node's own rules file. */
+  readonly written: readonly string[]
+}
+
+export interface ChangeAnswer {
+  readonly name: string
+  readonly change: "added" | "updated" | "removed" | "unchanged"
+}
+
+export interface TestAttempt {
+  readonly action: string
+  readonly outcome: string
+  readonly reason: string
+  readonly ms: number
+}
+
+/** `attempts` is missing while the test runs, and empty if the node has no such receiver. */
+export interface TestAnswer {
+  readonly attempts?: readonly TestAttempt[] | undefined
+}
