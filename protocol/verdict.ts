@@ -56,6 +56,10 @@ export interface ServiceForecast {
   readonly sites?: readonly string[] | undefined
   /** Why the failure is not survived or unknown, or why it takes longer than usual. */
   readonly reason?: string | undefined
+  /** The reason as data. Agents before 0.4.0 do not send it. */
+  readonly cause?: { readonly code: string } | undefined
+  /** The failover would take place, but perhaps without all writes. Left out otherwise. */
+  readonly loses_writes?: true | undefined
   /** The failure is not survived because of the configuration, so there is nothing to repair. */
   readonly by_design?: boolean | undefined
 }

@@ -195,7 +195,11 @@ export class Control {
           failed: this.#api.failed,
           runningEpoch: (service) => this.#services.get(service)?.runningEpoch,
           report: () => this.#api.status,
-          unusable: (what, reason) => this.#unusable(what, reason),
+          unusable: (what, reason) =>
+            this.#send({
+              kind: "event",
+              event: { kind: "health-port-unbound", detail: `${what}: ${reason}` },
+            }),
         }),
     )
     this.#api.unboundHealthPorts = () => this.#healthPorts.unbound

@@ -96,6 +96,7 @@ export type ControlEvent = Extract<
       | "fence-failed"
       | "fence-device-checked"
       | "file-unusable"
+      | "health-port-unbound"
       | "file-compared"
       | "question-answered"
       | "machine-checked"

@@ -1,6 +1,6 @@
-/** Incidents that no event opens or ends. They last while a site lists a problem of their kind. */
+/** Incidents that no event ends. They last while a site lists a problem of their kind. */
 import { millis } from "../units.ts"
-import { opens } from "./entry.ts"
+import { happens, opens } from "./entry.ts"
 
 export const seeStatus = "Run `quorumbeat status`, which gives the reason and the next step."
 const day = millis(86_400_000)
@@ -15,7 +15,8 @@ export const statusKinds = {
     advice:
       "Do not restart the agent or its machine yet. `quorumbeat status` there names the file to repair.",
   }),
-  "health-port-unbound": opens("warning", "node", "cannot listen on a health port", {
+  // Also an event, so that a witness that reads no lists of problems pages for it.
+  "health-port-unbound": happens("warning", "node", "cannot listen on a health port", {
     advice: "Load balancers send no clients to this node. Free the port, or change `health_port`.",
   }),
   "profile-unsuited": opens("warning", "node", "does not suit its timing profile", {

@@ -15,7 +15,13 @@ const numbers = listOf(v.number(), entriesMax)
 export const reportedVerdictSchema = v.object({
   state: v.picklist(verdictStates),
   problems: listOf(
-    v.object({ text: line, fix: v.optional(line), commands: v.optional(listOf(line, linesMax)) }),
+    v.object({
+      /** Stays the same while only measurements or free text change. Agents up to 0.4.0 do not send it. */
+      id: v.optional(line),
+      text: line,
+      fix: v.optional(line),
+      commands: v.optional(listOf(line, linesMax)),
+    }),
     linesMax,
   ),
   next_failure: v.object({

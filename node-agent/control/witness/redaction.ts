@@ -22,6 +22,7 @@ const eventsWithSentence: readonly EventKind[] = [
   ...(["service-waits", "service-stalled", "service-exposed", "dual-active", "dual-active-ended"] as const),
   ...(["check-passing", "pointer-right", "file-unusable", "configuration-abandoned"] as const),
   "configuration-mismatch",
+  "health-port-unbound",
 ]
 const otherEventsWithReport: readonly EventKind[] = ["fence-failed", "fence-device-failed"]
 

@@ -93,6 +93,8 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
       return onLeaseFilesChanged(step, event.unwritten)
     case "file-unusable":
       return report(step, "file-unusable", step.node.self.name, `${event.file}: ${event.reason}`)
+    case "health-port-unbound":
+      return report(step, "health-port-unbound", step.node.self.name, event.detail)
     case "machine-checked":
       return onMachineChecked(step, event.fault)
     case "service-started":

@@ -24,9 +24,9 @@ export function logHold(step: Step): void {
   else log(step, "error", "start-held", { reason: hold.kind, detail: hold.detail })
 }
 
-export function holdText({ kind, detail }: StartHold): string {
+export function holdText({ kind, detail }: StartHold, node = "this node"): string {
   return kind === "other-machine"
-    ? `the state of this node belongs to another machine (${detail}), so the agent stays inactive`
+    ? `the state of ${node} belongs to another machine (${detail}), so the agent stays inactive`
     : `this machine has none of the node's ring addresses (${detail}), so the agent stays inactive`
 }
 

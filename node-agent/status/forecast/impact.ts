@@ -20,12 +20,10 @@ export interface Running {
 }
 
 /** What one failure would do to one service. */
-export interface Impact extends Omit<ServiceForecast, "service" | "reason"> {
+export interface Impact extends Omit<ServiceForecast, "service" | "reason" | "cause"> {
   readonly reason?: FailoverReason | undefined
   /** Nodes that could take over if they were not in standby. Left out if there are none. */
   readonly standby?: readonly string[] | undefined
-  /** The failover would take place, but perhaps without all writes. Left out otherwise. */
-  readonly loses_writes?: true | undefined
 }
 
 /** Why a service would stay down. */

@@ -40,6 +40,8 @@ export interface ServiceOutlook {
 export interface Threat extends Omit<Trouble, "reason"> {
   /** A node, `site NAME` or `the witness`. */
   readonly loss: string
+  /** The loss is that of this whole site. */
+  readonly of_site?: true
   readonly reason: string
   /** The reason as data. Agents before 0.4.0 do not send it. */
   readonly cause?: FailoverReason | undefined
@@ -64,23 +66,25 @@ export function forecastStatus(node: NodeState, now: Instant, doubts?: readonly 
   const failures = withPacing(snapshot, failuresOf(snapshot, running))
   const outlook = running.map(({ service, owner }): ServiceOutlook => {
     const name = nameOf(node, owner)
-    const impacts = failures.flatMap(({ loss, impacts }) => {
+    const impacts = failures.flatMap(({ kind, loss, impacts }) => {
       const impact = impacts.get(service.name)
-      return loss === undefined || impact === undefined ? [] : [{ loss, ...impact }]
+      return loss === undefined || impact === undefined ? [] : [{ kind, loss, ...impact }]
     })
     const withoutOwner = impacts.find(({ loss }) => loss === name)
-    const threats = impacts.flatMap(({ outcome, loss, reason, by_design = false, standby, loses_writes }) =>
-      outcome === "not-survived"
-        ? [
-            {
-              loss,
-              ...worded(reason),
-              by_design,
-              ...(standby && { standby }),
-              ...(loses_writes && { loses_writes }),
-            },
-          ]
-        : [],
+    const threats = impacts.flatMap(
+      ({ kind, outcome, loss, reason, by_design = false, standby, loses_writes }) =>
+        outcome === "not-survived"
+          ? [
+              {
+                loss,
+                ...(kind === "site" && { of_site: true as const }),
+                ...worded(reason),
+                by_design,
+                ...(standby && { standby }),
+                ...(loses_writes && { loses_writes }),
+              },
+            ]
+          : [],
     )
     const unknown = impacts.flatMap(({ outcome, loss, reason }) =>
       outcome === "unknown" ? [{ loss, ...worded(reason) }] : [],
@@ -121,14 +125,17 @@ export function withLazyForecast<Status>(status: Status, compute: () => Outlook)
 }
 
 function summed({ kind, name, impacts }: Failure): FailureForecast {
-  const services = [...impacts].map(([service, { outcome, within_ms, nodes, sites, reason, by_design }]) => ({
-    service,
-    outcome,
-    ...(reason && worded(reason)),
-    by_design,
-    ...(outcome === "survived" && { within_ms }),
-    ...(outcome !== "not-survived" && { nodes, sites }),
-  }))
+  const services = [...impacts].map(
+    ([service, { outcome, within_ms, nodes, sites, reason, by_design, loses_writes }]) => ({
+      service,
+      outcome,
+      ...(reason && worded(reason)),
+      by_design,
+      ...(loses_writes && { loses_writes }),
+      ...(outcome === "survived" && { within_ms }),
+      ...(outcome !== "not-survived" && { nodes, sites }),
+    }),
+  )
   const outcome = worstOf(services)
   const longest = Math.max(0, ...services.map(({ within_ms = 0 }) => within_ms))
   return { kind, name, outcome, within_ms: outcome === "survived" ? longest : undefined, services }

@@ -223,10 +223,10 @@ function witnessFaults({ witness, peers, node }: Status, from: Viewpoint): reado
   const isLockedOut = peers.some((peer) => peer.site === node.site && peer.other_ring_key === true)
   const unusable = (): readonly Problem[] => {
     if (refusal !== undefined)
-      return [problemOf({ code: "witness-refuses", reason: refusal, remedy: advice }, from)]
+      return [problemOf({ code: "witness-refuses", cause: refusal, remedy: advice }, from)]
     // A quarantined witness was reached, whatever the node's last attempt reports.
     if (uplink === "unreachable" && state !== "quarantined")
-      return [problemOf({ code: "witness-unreachable", reason, remedy: advice }, from)]
+      return [problemOf({ code: "witness-unreachable", cause: reason, remedy: advice }, from)]
     if (state === "ok") return []
     if (reason === "no-pin")
       return [problemOf({ code: "witness-unpinned", remedy: isLockedOut ? undefined : advice }, from)]

@@ -2,17 +2,19 @@
 
 import { lineCharactersMax, linesMax } from "../../../protocol/witness/reported-overview.ts"
 import type { ReportedVerdict } from "../../../protocol/witness/reported-verdict.ts"
+import { problemId } from "./problems/identity.ts"
 import type { Problem, Verdict } from "./verdict.ts"
 
 export function shortened(verdict: Verdict): ReportedVerdict {
   const { state, not_running, faults, threats, site_loss, next_failure: next, standby_site } = verdict
   const problems = [...not_running, ...faults, ...threats, ...site_loss].map((each) => ({
+    id: problemId(each.finding),
     text: cut(each.text),
     ...wholeOrNone(each),
   }))
   return {
     state,
-    problems: firstOf(problems, (text) => ({ text })),
+    problems: firstOf<ReportedVerdict["problems"][number]>(problems, (text) => ({ text })),
     next_failure: {
       outcome: next.outcome,
       text: cut(next.text),

@@ -1,9 +1,9 @@
 /** Whether the next failure would be survived, from the outlook that the agent computes for each service. */
 
 import { type Advice, remedy } from "../../../protocol/remedy.ts"
-import type { FailureForecast } from "../../../protocol/verdict.ts"
+import type { FailureForecast, ServiceForecast } from "../../../protocol/verdict.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
-import { failoverText } from "../forecast/reasons.ts"
+import { type FailoverReason, failoverText } from "../forecast/reasons.ts"
 import type { StatusAnswer } from "../report/answer.ts"
 import type { Threat } from "../report/outlook.ts"
 import { onlineCommands } from "./advice/advice.ts"
@@ -14,12 +14,11 @@ type Status = StatusAnswer["status"]
 
 /** Agents of version 0.1.0 send no outlook. */
 export function threatsIn(status: Status, from: Viewpoint = onThisNode): Pick<Verdict, "threats" | "limits"> {
-  const ownSite = `site ${status.node.site}`
   const hasOwnLine = (service: string): boolean =>
     status.services.some(({ name, site_loss }) => name === service && site_loss?.synchronous === true)
   const threats = (status.outlook ?? []).flatMap((each) =>
     each.threats
-      .filter(({ loss }) => loss !== ownSite || !hasOwnLine(each.service))
+      .filter(({ of_site }) => !of_site || !hasOwnLine(each.service))
       .map((threat) => ({ service: each.service, ...worded(threat, from) })),
   )
   for (const { outcome, service, loss, reason = "", by_design = false } of beyondOutlook(status, from)) {
@@ -52,10 +51,10 @@ export function doubtsIn(status: Status, from: Viewpoint = onThisNode): readonly
 }
 
 /** The agent's own sentence is for readers on its node. */
-function worded<T extends object>(entry: T & Pick<Threat, "cause">, from: Viewpoint): T {
+function worded<T extends Pick<ServiceForecast, "cause">>(entry: T, from: Viewpoint): T {
   return from === onThisNode || entry.cause === undefined
     ? entry
-    : { ...entry, reason: failoverText(entry.cause, from) }
+    : { ...entry, reason: failoverText(entry.cause as FailoverReason, from) }
 }
 
 function forecastOfService({ outlook }: Status, service: string) {
@@ -103,17 +102,29 @@ function linesOf(
     line.services.add(service)
     lines.set(key, line)
   }
-  return [...lines.values()].map(({ losses, reason, services, standby, loses_writes }) =>
+  return [...lines.values()].map(({ losses, reason, services, standby, loses_writes, cause }) =>
     problemOf({
       code: "threat",
       losses,
       services: [...services],
       reason,
+      cause: cause?.code,
       losesWrites: loses_writes === true,
-      isByStandby: standby !== undefined,
+      isByStandby: standby !== undefined || isByStandbyElsewhere(status, cause),
       // Only an operator ends a standby. Other threats end with the fault behind them.
       remedy: standby && onlineAdvice(status, standby),
     }),
+  )
+}
+
+/** Another site says only in words why it is not ready. If it has a fault too, it pages for that itself. */
+function isByStandbyElsewhere(status: Status, cause: FailoverReason | undefined): boolean {
+  if (cause?.code === "at-both-sites") return isByStandbyElsewhere(status, cause.there)
+  if (cause === undefined || !("site" in cause)) return false
+  const { orders = [], peers } = status
+  return orders.some(
+    ({ order, node }) =>
+      order === "standby" && peers.some(({ name, site }) => name === node && site === cause.site),
   )
 }
 

@@ -92,7 +92,7 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
     next_failure: unknownBecause(`services may not run on ${from.node}`),
   })
   if (status.start_hold !== undefined)
-    return noRights(problemOf({ code: "start-held", hold: status.start_hold }))
+    return noRights(problemOf({ code: "start-held", hold: status.start_hold }, from))
   if (seemsRemoved(status)) return noRights(problemOf({ code: "seems-removed" }, from))
   if (status.membership !== "operational")
     return noRights(problemOf({ code: "no-ring", membership: status.membership }), ...faultsIn(answer, from))
@@ -169,7 +169,6 @@ function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
       problemOf({
         code: "ticket-lost",
         ticket,
-        holder,
         // Two silent sites may be a majority, without the witness.
         isCertain: holder === undefined && status.sites.filter(({ state }) => state === "silent").length < 2,
         remedy: status.sites.some(({ state }) => state === "silent")
@@ -197,7 +196,9 @@ function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
           remedy: down.fix && remedyIn(down.fix),
         })
       const outage = outageOf(service)
-      return outage === undefined ? [] : problemOf({ ...outage, remedy: remedyFor(service, status) })
+      return outage === undefined
+        ? []
+        : problemOf({ ...outage, cause: service.reason_code, remedy: remedyFor(service, status) })
     }),
   ]
 }

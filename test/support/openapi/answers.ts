@@ -123,7 +123,14 @@ const outcome = v.picklist(outcomes)
 
 const Verdict = v.strictObject({
   state: v.picklist([...verdictStates, "unknown"]),
-  problems: v.array(v.strictObject({ text, fix: v.optional(text), commands: v.optional(v.array(text)) })),
+  problems: v.array(
+    v.strictObject({
+      id: v.optional(text),
+      text,
+      fix: v.optional(text),
+      commands: v.optional(v.array(text)),
+    }),
+  ),
   next_failure: v.strictObject({
     outcome,
     text,

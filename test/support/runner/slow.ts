@@ -105,6 +105,7 @@ export const slow: readonly string[] = [
   "simulation/services/what-if",
   "simulation/status/blackout",
   "simulation/status/idle-work",
+  "simulation/status/open-problems",
   "simulation/status/shedding",
   "simulation/status/state-copy",
   "simulation/stops/fencing",

@@ -137,7 +137,7 @@ describe("a failure would stop a service", () => {
       { layout: "2x2", change: silent },
       [
         threat("the witness", "the site has ticket main only with its vote"),
-        threat("site north", "no node of south that may run it is reachable"),
+        { ...threat("site north", "no node of south that may run it is reachable"), of_site: true },
       ],
     ],
   ])("%s", (_, situation, threats) => {
@@ -206,7 +206,7 @@ describe("a limit of the configuration is no fault", () => {
       { layout: "2x1", more: { service: [service("ledger", { proof: "operator" })] } },
       [
         limit("n1", "the site has no other node, and an operator has to confirm that it stopped here"),
-        limit("site north", "an operator has to confirm that it stopped here"),
+        { ...limit("site north", "an operator has to confirm that it stopped here"), of_site: true },
       ],
     ],
     [

@@ -32,6 +32,10 @@ function withAssumedAsHeard(state: ClusterState, now: WallTime): ClusterState {
   return { ...state, record: { ...state.record, watch: { ...watch, sites: Object.fromEntries(sites) } } }
 }
 
+function causeOf({ verdict }: Described, condition: Condition) {
+  return condition === "no-contact" ? undefined : verdict?.problems[0]
+}
+
 function digestOf(described: Described, now: WallTime): ClusterDigest {
   const { verdict, sites, nodes, services, paths } = overviewOf(described, now)
   const { condition, sentence } = verdict
@@ -46,7 +50,7 @@ function digestOf(described: Described, now: WallTime): ClusterDigest {
         : "d"
   const isCutOff = (ends: readonly (string | undefined)[]): boolean =>
     paths.find(({ between }) => ends.every((end) => between.some((each) => each === end)))?.state === "cut"
-  const cause = condition === "no-contact" ? undefined : described.verdict?.problems[0]?.text
+  const cause = causeOf(described, condition)?.text
   const fixed: Partial<Record<Condition, string>> = {
     healthy: "",
     "never-heard": "Registered; start its agents",
@@ -87,12 +91,10 @@ export class DigestCopy {
   async keep(state: ClusterState, now: WallTime): Promise<boolean> {
     try {
       const history = { events: [], deliveries: [] }
-      const digest = digestOf(
-        describeForPages({ ...withAssumedAsHeard(state, now), ...history }, [], now),
-        now,
-      )
+      const described = describeForPages({ ...withAssumedAsHeard(state, now), ...history }, [], now)
+      const digest = digestOf(described, now)
       const text = JSON.stringify([
-        { ...digest, reason: withoutFigures(digest.reason) },
+        { ...digest, reason: causeOf(described, digest.condition)?.id ?? withoutFigures(digest.reason) },
         Math.floor(now / dayMs),
       ])
       this.#sent ??= this.#settings.setting(setting)

@@ -208,7 +208,7 @@ export function fingerprintOf({ sites, nodes, services, reports, members, proble
   ])
 }
 
-/** A fault may contain a measurement that differs in each post. That is not worth a write. */
+/** For sentences without an id. A measurement may differ in each post, which is not worth a write. */
 export function withoutFigures(text: string): string {
   return text.replace(/ [\d.]+/g, "")
 }
@@ -217,12 +217,15 @@ function steadyPart(verdict: SiteReport["verdict"]): unknown {
   if (verdict === undefined) return undefined
   const { problems, overview } = verdict
   const { rehearsal, ...words } = overview?.verdict ?? {}
+  // The overview words the same problems, so their ids stand for its sentences.
+  const { condition, answers } = overview?.verdict ?? {}
+  const hasIds = problems[0]?.id !== undefined
   return {
     ...verdict,
-    problems: problems.map(({ text }) => withoutFigures(text)),
+    problems: problems.map(({ id, text }) => id ?? withoutFigures(text)),
     overview: overview && {
       ...overview,
-      verdict: [withoutFigures(JSON.stringify(words)), typeof rehearsal],
+      verdict: [hasIds ? [condition, answers] : withoutFigures(JSON.stringify(words)), typeof rehearsal],
       services: overview.services.map((each) => ({ ...each, remarks: each.remarks?.map(withoutFigures) })),
     },
   }

@@ -6,7 +6,6 @@
 import { type Answer, answers, type Loss } from "../../../../protocol/losses.ts"
 import { type FailureForecast, type ServiceForecast, worstOf } from "../../../../protocol/verdict.ts"
 import type { Verdict as Shown } from "../../../../worker/portable/dashboard/overview.ts"
-import { failoverText } from "../../forecast/reasons.ts"
 import type { StatusAnswer } from "../../report/answer.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import { doubtBetweenSites, pathDoubts } from "../links.ts"
@@ -71,7 +70,7 @@ export function lossesOf(answer: StatusAnswer, verdict: Verdict): readonly Loss[
 
 function quietWords({ kind, services }: FailureForecast, where: string): string {
   const pause = Math.max(0, ...services.map(({ within_ms = 0 }) => within_ms))
-  const mayRestart = services.some(({ reason }) => reason === failoverText({ code: "lease-too-short" }))
+  const mayRestart = services.some(({ cause }) => cause?.code === "lease-too-short")
   if (mayRestart) return "services may restart, because lease_ms is too short"
   if (pause > 0) return `a pause of ${atMost(pause)}`
   return `nothing ${kind === "witness" ? "stops" : "moves"}${where}`
@@ -79,11 +78,10 @@ function quietWords({ kind, services }: FailureForecast, where: string): string 
 
 function effectsOf({ kind, services }: FailureForecast, { outlook = [] }: NodeStatus): readonly Effect[] {
   const fates = services.map((each) => {
-    const { owner, threats = [] } = outlook.find(({ service }) => service === each.service) ?? {}
+    const { owner } = outlook.find(({ service }) => service === each.service) ?? {}
     const places = [...(each.nodes ?? []), ...(each.sites ?? [])]
     const isMoved = each.outcome === "survived" && places.some((place) => place !== owner)
-    const isLossy = threats.some(({ reason, loses_writes }) => reason === each.reason && loses_writes)
-    const fate = isMoved ? "moves" : isLossy ? "lossy" : each.outcome
+    const fate = isMoved ? "moves" : each.loses_writes ? "lossy" : each.outcome
     return { ...each, fate, to: places.join(" or ") }
   })
   const told = (fate: string, words: (names: readonly string[]) => string | undefined): readonly Effect[] => {

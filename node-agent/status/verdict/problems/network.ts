@@ -111,7 +111,7 @@ export const networkProblems = {
       const back = held ? ` ${node} rejoins automatically once it answers steadily.` : ""
       return remedy`${check}${back} To measure: ${command(`quorumbeat ping ${peer}`)}`
     },
-    paging: pages("node-flapping", theNode),
+    paging: pages("node-flapping", flappingEnd),
   }),
   "link-down": entry<OfNode & { link: number; isSpare: boolean }>({
     means: "A link to a member is down.",
@@ -174,6 +174,17 @@ function unheardNode(data: OfNode, status: NodeStatus): Target<"node-down" | "si
   const site = status.peers.find(({ name }) => name === data.node)?.site
   const silent = status.sites.find(({ name, state }) => name === site && state === "silent")
   return silent ? { kind: "site-unreachable", subject: silent.name } : absentNode(data, status)
+}
+
+/** Without a third node to compare with, the event names the node that fails to receive. */
+function flappingEnd(
+  { node, either_end, peers: [peer = node] }: FlappingNode,
+  status: NodeStatus,
+): Target<never> {
+  if (!either_end) return theNode({ node })
+  const link = status.peers.find(({ name }) => name === peer)?.links[0]
+  const isInbound = (link?.in.loss_percent ?? 0) > 4 * (link?.out?.loss_percent ?? 0)
+  return theNode({ node: isInbound ? status.node.name : node })
 }
 
 function linksOverDisk({ link }: { link: number }, status: NodeStatus): readonly Target<"link-down">[] {

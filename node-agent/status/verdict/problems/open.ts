@@ -39,7 +39,7 @@ function standbys({ node, peers }: NodeStatus): readonly Problem[] {
     .map(({ name }) => problemOf({ code: "node-standby", node: name }))
 }
 
-function bySubject({ finding, text, fix }: Problem, status: NodeStatus): readonly OpenProblem[] {
+export function bySubject({ finding, text, fix }: Problem, status: NodeStatus): readonly OpenProblem[] {
   const targets = [entryOf(finding).paging.targets(finding, status)].flat()
   return targets.map(({ kind, subject, node, isOwn, isPlanned }) => ({
     code: finding.code,

@@ -21,7 +21,7 @@ export const quorumProblems = {
   "start-held": entry<{ hold: StartHold }>({
     means: "The agent waits, because its machine may be a copy.",
     severity: "outage",
-    text: ({ hold }) => holdText(hold),
+    text: ({ hold }, from) => holdText(hold, from.node),
     fix: ({ hold }) => holdAdvice[hold.kind],
     paging: pages("node-down", thisNode),
   }),
@@ -69,7 +69,7 @@ export const quorumProblems = {
       ofOtherSite,
     ),
   }),
-  "ticket-lost": entry<Advised & { ticket: string; holder: string | undefined; isCertain: boolean }>({
+  "ticket-lost": entry<Advised & { ticket: string; isCertain: boolean }>({
     means: "No site is known to hold a ticket.",
     severity: "outage",
     text: ({ isCertain, ticket }) =>
@@ -77,8 +77,8 @@ export const quorumProblems = {
         ? `no site holds ticket ${ticket}, so its services are not running anywhere`
         : `no site is known to hold ticket ${ticket}, so its services may not be running anywhere`,
     fix: givenRemedy,
-    paging: pages("mandate-lost", ({ ticket, holder }, { node }) => ({
-      subject: `${ticket}/${holder ?? node.site}`,
+    paging: pages("mandate-lost", ({ ticket }, { node }) => ({
+      subject: `${ticket}/${node.site}`,
     })),
   }),
 }

@@ -15,7 +15,9 @@ import {
   type Target,
 } from "./entry.ts"
 import {
+  excused,
   isUnderMaintenance,
+  nodeTarget,
   pagesForService,
   reportedThere,
   serviceIn,
@@ -35,12 +37,18 @@ const kindByState: Readonly<Record<string, OutageKind>> = {
   down: "service-down",
   stopped: "service-down",
   blocked: "service-blocked",
-  failed: "service-failed",
+  failed: "service-stop-failed",
 }
 
 export const serviceProblems = {
   "not-running": entry<
-    Outage & Advised & { state: string; owner?: string | undefined; reason: string | undefined }
+    Outage &
+      Advised & {
+        state: string
+        owner?: string | undefined
+        reason: string | undefined
+        cause?: string | undefined
+      }
   >({
     means: "A service should run at this site, and does not.",
     severity: "outage",
@@ -71,7 +79,14 @@ export const serviceProblems = {
     joinedBy: "node",
     text: ({ service, node, detail }) => `service ${service} cannot run on ${node}: ${detail}`,
     fix: ({ cause }) => unableAdvice(cause),
-    paging: pagesForService("service-unable"),
+    paging: pagesOneOf(
+      ["service-unable", "gate-missing"],
+      (data, status) =>
+        data.cause === "no-gate"
+          ? nodeTarget("gate-missing", data, status)
+          : serviceTarget("service-unable", data, status),
+      excused,
+    ),
   }),
   impaired: entry<OfService & Detailed & { node: string | undefined; cause: string }>({
     means: "A service keeps running with a fault.",
@@ -118,13 +133,14 @@ export const serviceProblems = {
     means: "The fencing of a service does not work.",
     severity: "warning",
     text: ({ service, detail }) => `service ${service}: ${detail}`,
-    paging: noIncident("because the gate, watchdog or fence device has its own", theService),
+    paging: pagesOneOf(["gate-missing", "watchdog-failed"], fencingTargets, "for other kinds of fencing"),
   }),
   threat: entry<
     Advised & {
       losses: readonly string[]
       services: readonly string[]
       reason: string
+      cause?: string | undefined
       losesWrites: boolean
       isByStandby: boolean
     }
@@ -153,8 +169,23 @@ function outageTarget(
 ): Target<OutageKind> {
   if (status.configuration.changing?.services.some((name) => name === service))
     return { subject: service, isPlanned: true }
-  const isUnstopped = serviceIn(status, service)?.reason_code === "stop-failed"
-  return serviceTarget(isUnstopped ? "service-stop-failed" : kindByState[state], { service }, status)
+  const { reason_code, failures = [] } = serviceIn(status, service) ?? {}
+  const inTransition = failures.length > 0 ? "service-failed" : undefined
+  const kind = reason_code === "stop-failed" ? "service-stop-failed" : (kindByState[state] ?? inTransition)
+  return serviceTarget(kind, { service }, status)
+}
+
+function fencingTargets(
+  { service }: OfService,
+  status: NodeStatus,
+): readonly Target<"gate-missing" | "watchdog-failed">[] {
+  const lacking = (serviceIn(status, service)?.unable ?? []).filter(
+    ({ cause }) => cause === "no-gate" || cause === "no-watchdog",
+  )
+  if (lacking.length === 0) return [{ subject: service }]
+  return lacking.map((unable) =>
+    nodeTarget(unable.cause === "no-gate" ? "gate-missing" : "watchdog-failed", unable, status),
+  )
 }
 
 function pointerAdvice({ node }: OfNode): string {

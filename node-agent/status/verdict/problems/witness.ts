@@ -16,17 +16,17 @@ import {
 import { nodeTarget, ofOtherSite, theNode, thisNode, thisSite } from "./targets.ts"
 
 export const witnessProblems = {
-  "witness-unreachable": entry<Advised & { reason: string }>({
+  "witness-unreachable": entry<Advised & { cause: string }>({
     means: "The node cannot reach the witness.",
     severity: "warning",
-    text: ({ reason }, from) => `${from.node} cannot reach the witness: ${reason}`,
+    text: ({ cause }, from) => `${from.node} cannot reach the witness: ${cause}`,
     fix: givenRemedy,
     paging: pages("witness-unreachable", thisNode),
   }),
-  "witness-refuses": entry<Advised & { reason: string }>({
+  "witness-refuses": entry<Advised & { cause: string }>({
     means: "The witness refuses the node.",
     severity: "warning",
-    text: ({ reason }, from) => `the witness refuses ${from.node}: ${reason}`,
+    text: ({ cause }, from) => `the witness refuses ${from.node}: ${cause}`,
     fix: givenRemedy,
     paging: pages("witness-unreachable", thisNode),
   }),
