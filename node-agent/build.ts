@@ -55,6 +55,11 @@ export async function build(options: BuildOptions): Promise<readonly string[]> {
   await chmod(join(outdir, "quorumbeat"), 0o755)
   // A single build, so that each source file is read once, although most appear in several bundles.
   const agent = await bundleAgent(patcher, outdir, agentEntryPoints)
+  // Node reads these at every call, so they have no comments or indentation. Names stay for stack traces.
+  const frequent = await bundleAgent(patcher, outdir, frequentEntryPoints, {
+    minifyWhitespace: true,
+    lineLimit: 200,
+  })
   const witness = await bundle(patcher, outdir, {
     entryPoints: { witness: "worker/index.ts" },
     platform: "neutral",
@@ -78,15 +83,17 @@ export async function build(options: BuildOptions): Promise<readonly string[]> {
     minify: true,
   })
   patcher.assertAllUsed()
-  return [...entry, ...agent, ...witness, ...dashboard]
+  return [...entry, ...agent, ...frequent, ...witness, ...dashboard]
 }
 
 function bundleAgent(
   patcher: Patcher,
   outdir: string,
   entryPoints: Readonly<Record<string, string>>,
+  layout: esbuild.BuildOptions = {},
 ): Promise<readonly string[]> {
   return bundle(patcher, outdir, {
+    ...layout,
     entryPoints,
     platform: "node",
     target: "node24",
@@ -124,14 +131,20 @@ const frequentCommands: ReadonlyMap<string, string> = new Map([
   ["version", "version.ts"],
 ])
 
+const frequentEntryPoints = Object.fromEntries(
+  [...frequentCommands.keys()].map((name) => [`command-${name}`, `command:${name}`]),
+)
+
 const agentEntryPoints: Readonly<Record<string, string>> = {
   commands: "node-agent/main.ts",
-  ...Object.fromEntries([...frequentCommands.keys()].map((name) => [`command-${name}`, `command:${name}`])),
   ...separateBundles,
 }
 
 /** The files that `quorumbeat.js` needs in its directory. */
-export const agentBundles: readonly string[] = Object.keys(agentEntryPoints).map((name) => `${name}.js`)
+export const agentBundles: readonly string[] = Object.keys({
+  ...agentEntryPoints,
+  ...frequentEntryPoints,
+}).map((name) => `${name}.js`)
 
 /** Writes the entry point `command:NAME`, which does what main.ts does for that command. */
 const commandEntries: esbuild.Plugin = {
