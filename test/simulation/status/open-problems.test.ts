@@ -5,7 +5,7 @@ import { type OpenProblem, openProblems } from "../../../node-agent/status/verdi
 import type { EventKind } from "../../../protocol/events/catalogue.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { played, type SceneName } from "../dashboard/scenes.ts"
-import type { World } from "../world/world.ts"
+import { healthSample, type World } from "../world/world.ts"
 
 type Act = (world: World) => void
 
@@ -58,7 +58,7 @@ const faults: readonly (readonly [EventKind, SceneName, Act?])[] = [
     (world) => {
       world.fillLeaseDisk(1, true)
       world.run(3_000)
-      world.event(1, { kind: "health-sampled", health: world.core(1).health })
+      world.event(nodeId(1), healthSample(world.host(1), world.now))
     },
   ],
   [

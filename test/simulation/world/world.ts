@@ -417,7 +417,7 @@ export class World extends Simulator {
 }
 
 /** The agent's measurements on an idle machine. */
-function healthSample(host: Host, now: number): NodeEvent {
+export function healthSample(host: Host, now: number): NodeEvent {
   return {
     kind: "health-sampled",
     cpuLoadPercent: 10,

@@ -42,7 +42,7 @@ it("shortens a verdict to what the witness reads", () => {
   const sent = withVerdict(summary, answer, judging(Array(30).fill("x".repeat(900))), now)
   const read = parseSummary(encodeSummary(sent))
   const problems = read.kind === "ok" ? read.value.verdict?.problems : undefined
-  expect(problems?.[0]).toEqual({ text: `${"x".repeat(397)}...` })
+  expect(problems?.[0]).toEqual({ id: expect.stringMatching(/^no-quorum:/), text: `${"x".repeat(397)}...` })
   expect(problems?.at(-1)).toEqual({ text: "23 more in quorumbeat status" })
 })
 
