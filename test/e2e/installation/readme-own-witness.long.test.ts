@@ -114,12 +114,12 @@ it("a power cut causes a failover and an alert, and the service moves back", asy
 it("[A30] a replacement gets the receiver, and its running nginx is no split brain", async () => {
   await healthy()
   await a2.must("systemctl stop quorumbeat")
-  await a2.must(
-    "rm -rf /etc/quorumbeat/* /var/lib/quorumbeat/* /run/quorumbeat/* /{etc,run}/systemd/system/nginx.service.d",
-  )
+  await a2.must("rm -rf /etc/quorumbeat/* /var/lib/quorumbeat/* /run/quorumbeat/*")
+  await a2.must("rm -rf /etc/systemd/system/nginx.service.d /run/systemd/system/nginx.service.d")
   await a2.must("systemctl daemon-reload && systemctl enable --now nginx && systemctl is-active nginx")
+  await a1.until("quorumbeat status | grep 'a2 is down'")
   await a1.must("systemd-run -p StandardOutput=file:/run/invite quorumbeat invite --replace a2 --yes")
-  const command = (await a1.until("grep -o -m1 'quorumbeat join [^ ]*' /run/invite")).trim()
+  const command = (await a1.until("grep -o -m1 'quorumbeat join .*' /run/invite")).trim()
   expect(await a2.must(`${command} --yes`)).toContain("stopped: nginx.service on a2")
   await a2.must("systemctl start quorumbeat")
   await healthy()
