@@ -21,9 +21,11 @@ import {
   type HttpRequest,
   type Notification,
   type Receiver,
+  type RequestContext,
   refusedAddress,
   refusedTarget,
   requestFor,
+  sendMail,
   skipReasonOf,
   testNotifications,
   timeoutOf,
@@ -46,6 +48,7 @@ import type { NodeStatus } from "../status/report/status.ts"
 import type { Log } from "./log-writer.ts"
 import { PagesFile } from "./pages-file.ts"
 import { LastDeliveries } from "./receivers/deliveries.ts"
+import { MailConnections } from "./receivers/mail-socket.ts"
 import { NodeRules } from "./receivers/node-rules.ts"
 import type { TestAttempt } from "./receivers/requests.ts"
 
@@ -76,6 +79,7 @@ export class DirectPages {
   readonly #deliveries = new LastDeliveries()
   readonly #options: DirectPagesOptions
   readonly #http = new HttpClient({ lookup: checkedLookup })
+  readonly #mail = new MailConnections(checkedLookup)
   #config: ClusterConfig
   #file: AlertFile | undefined
   readonly #stored: PagesFile | undefined
@@ -125,12 +129,11 @@ export class DirectPages {
     for (const notification of testNotifications(this.#config.name, receiver.name, wallNow(), node)) {
       const { action } = notification
       const startedAt = monotonicNow()
-      const request = await requestFor(notification, receiver, {
+      const { outcome } = await this.#attempt(notification, receiver, {
         now: wallNow(),
         reference,
         rendering: "full",
       })
-      const outcome = request && classify(receiver, await this.#ask(request, receiver), wallNow())
       if (outcome?.kind === "delivered") reference = outcome.reference ?? reference
       if (action === "trigger") this.#deliveries.note(receiver, outcome)
       attempts.push({
@@ -147,6 +150,7 @@ export class DirectPages {
     this.#closed = true
     clearTimeout(this.#timer)
     this.#http.close()
+    this.#mail.close()
   }
 
   #update(): void {
@@ -173,12 +177,13 @@ export class DirectPages {
     const { notification, rendering } = queued
     const reference = referenceOf(this.#pager, notification)
     const startedAt = this.#now()
-    const request = await requestFor(notification, receiver, { now: startedAt, reference, rendering })
-    const answer = request === undefined ? undefined : await this.#ask(request, receiver)
+    const { outcome, status } = await this.#attempt(notification, receiver, {
+      now: startedAt,
+      reference,
+      rendering,
+    })
     if (this.#closed) return
     const now = this.#now()
-    const outcome = answer && classify(receiver, answer, now)
-    const status = answer?.kind === "answered" ? answer.status : undefined
     const result: Result = { outcome, status, startedAt, now, chance: randomInt(2 ** 32) / 2 ** 32 }
     const { pager, ending } = settled(this.#pager, due, result, setting)
     this.#pager = pager
@@ -203,6 +208,19 @@ export class DirectPages {
       ending,
       reason,
     })
+  }
+
+  async #attempt(
+    notification: Notification,
+    receiver: Receiver,
+    context: RequestContext,
+  ): Promise<Pick<Result, "outcome" | "status">> {
+    if (receiver.kind === "mail")
+      return { outcome: await sendMail(notification, receiver, context, this.#mail), status: undefined }
+    const request = await requestFor(notification, receiver, context)
+    const answer = request && (await this.#ask(request, receiver))
+    const status = answer?.kind === "answered" ? answer.status : undefined
+    return { outcome: answer && classify(receiver, answer, this.#now()), status }
   }
 
   async #ask(request: HttpRequest, receiver: Receiver): Promise<HttpAnswer> {

@@ -6,8 +6,16 @@ import { type Receiver, traitsOf } from "../../worker/portable/alerts/receivers/
 import { type AlertRules, formatRulesError, parseRules } from "../../worker/portable/alerts/rules/rules.ts"
 import { webhookTarget } from "../../worker/portable/alerts/target.ts"
 
-export type { HttpAnswer, HttpRequest, Notification } from "../../worker/portable/alerts/notification.ts"
+export type { MailSocket } from "../../worker/portable/alerts/mail/dialogue.ts"
+export { type MailRuntime, sendMail } from "../../worker/portable/alerts/mail/send.ts"
+export type {
+  HttpAnswer,
+  HttpRequest,
+  Notification,
+  RequestContext,
+} from "../../worker/portable/alerts/notification.ts"
 export { classify, requestFor, skipReasonOf } from "../../worker/portable/alerts/receivers/receiver.ts"
+export type { MailServer } from "../../worker/portable/alerts/target.ts"
 export type { AlertRules, Receiver }
 
 /** Alert rules as the witness accepts them, in a file on this node. */
@@ -27,7 +35,7 @@ export { noRules, parseReceiver, rulesBytesMax } from "../../worker/portable/ale
  * Only root on this node can write the file, so receivers on the local network are allowed. Link-local
  * addresses are refused, because no receiver has one.
  */
-const policy = "private-allowed"
+export const policy = "private-allowed"
 
 /**
  * Returns the first error with its position. Errors never contain a value from the file. If `config` is

@@ -16,6 +16,7 @@ import { readClock } from "../common/clock.ts"
 import { timeoutOf } from "../portable/alerts/delivery.ts"
 import type { Group } from "../portable/alerts/groups.ts"
 import type { PlacedEvent } from "../portable/alerts/incident.ts"
+import { sendMail } from "../portable/alerts/mail/send.ts"
 import type { Notification, Outcome, RequestContext } from "../portable/alerts/notification.ts"
 import { failureOf, replaceReceivers, tested } from "../portable/alerts/outbox/failures.ts"
 import { closeAt, isInUse } from "../portable/alerts/outbox/former.ts"
@@ -48,6 +49,7 @@ import {
   traitsOf,
 } from "../portable/alerts/receivers/receiver.ts"
 import type { TargetPolicy } from "../portable/alerts/target.ts"
+import { witnessMailRuntime } from "./mail-socket.ts"
 import { attempt } from "./notify.ts"
 import type { AlertTables } from "./tables.ts"
 
@@ -272,6 +274,11 @@ export class StoredOutbox {
     context: Omit<RequestContext, "now">,
   ): Promise<AttemptResult> {
     const startedAt = readClock()
+    if (receiver.kind === "mail") {
+      const runtime = witnessMailRuntime(this.#dependencies.policy())
+      const outcome = await sendMail(notification, receiver, { now: startedAt, ...context }, runtime)
+      return { startedAt, ms: readClock() - startedAt, status: undefined, outcome }
+    }
     const request = await requestFor(notification, receiver, { now: startedAt, ...context })
     if (request === undefined) return { startedAt, ms: 0, status: undefined, outcome: undefined }
     const timeoutMs = timeoutOf(traitsOf(receiver).lane)

@@ -26,6 +26,7 @@ const readers: Readonly<Record<string, (text: string) => Settings>> = {
   "better-stack": (token) => ({ token }),
   discord: fromUrl,
   "incident-io": (text) => fromLastPart(text, "source", /\/v2\/alert_events\/http$/),
+  mail: fromUrl,
   ntfy: (text) => fromLastPart(text, "topic"),
   opsgenie: (key) => ({ api_key: key }),
   pagerduty: (key) => ({ routing_key: key }),

@@ -10,7 +10,11 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import { attempt } from "../../../worker/alert-service/notify.ts"
 import type { Notification } from "../../../worker/portable/alerts/notification.ts"
-import { classify, type Receiver, requestFor } from "../../../worker/portable/alerts/receivers/receiver.ts"
+import {
+  classify,
+  type HttpReceiver,
+  requestFor,
+} from "../../../worker/portable/alerts/receivers/receiver.ts"
 import { Child } from "../../support/cluster/child.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { incident, notification } from "../../unit/worker/alerts/notification-builder.ts"
@@ -55,7 +59,7 @@ describe("a real Alertmanager", () => {
   const pager = new Pager()
   const directory = mkdtempSync(join(tmpdir(), "quorumbeat-alertmanager-"))
   let child: Child
-  let receiver: Extract<Receiver, { kind: "alertmanager" }>
+  let receiver: Extract<HttpReceiver, { kind: "alertmanager" }>
 
   beforeAll(async () => {
     const pagerPort = await pager.listen()
@@ -106,7 +110,7 @@ receivers: [{name: pager, webhook_configs: [{url: 'http://127.0.0.1:${pagerPort}
   const machineTime = (): WallTime => wallTime(Date.now())
 
   /** As the outbox does it. */
-  async function deliver(what: Notification, to: Receiver = receiver) {
+  async function deliver(what: Notification, to: HttpReceiver = receiver) {
     const context = { now: machineTime(), reference: undefined, rendering: "full" } as const
     const request = await requestFor(what, to, context)
     if (request === undefined) throw new Error("nothing to send")

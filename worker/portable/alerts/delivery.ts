@@ -39,14 +39,18 @@ interface Schedule {
 
 const hour = 3_600
 
+// Every two minutes for the first half hour, then every five. The timeout is short, because a retry reaches
+// a pager sooner than a longer wait would.
+const paging: Schedule = {
+  delaysSeconds: [2, 5, 10, 20, 40, 60, ...Array.from({ length: 14 }, () => 120), 300],
+  endSeconds: 24 * hour,
+  timeoutSeconds: 10,
+}
+
 export const schedules: Readonly<Record<Lane, Schedule>> = {
-  // Every two minutes for the first half hour, then every five. The timeout is short, because a retry reaches
-  // a pager sooner than a longer wait would.
-  paging: {
-    delaysSeconds: [2, 5, 10, 20, 40, 60, ...Array.from({ length: 14 }, () => 120), 300],
-    endSeconds: 24 * hour,
-    timeoutSeconds: 10,
-  },
+  paging,
+  // A mail takes a dozen round trips, and some servers delay their replies on purpose.
+  mail: { ...paging, timeoutSeconds: 20 },
   chat: { delaysSeconds: [5, 15, 60, 300, 900, 1_800], endSeconds: 6 * hour, timeoutSeconds: 15 },
   // The example schedule of Standard Webhooks, about 75 h. It recommends a timeout of 15 to 30 s.
   webhook: {

@@ -17,6 +17,8 @@ export type TargetPolicy = "public" | "private-allowed"
 
 const privateSuffixes = ["localhost", "local", "internal", "lan", "home.arpa", "onion", "test", "invalid"]
 const portsAllowed = ["", "443", "8443"]
+/** The standard ports and the usual alternatives of mail providers. Cloudflare blocks port 25. */
+const mailPortsAllowed = [465, 587, 2465, 2525, 2587]
 /** Names and addresses of metadata services that are not link-local. */
 const metadataHosts = [
   "metadata",
@@ -32,6 +34,36 @@ export function webhookTarget(text: string, policy: TargetPolicy): Result<URL, s
   const url = new URL(text)
   if (url.protocol !== "https:" && url.protocol !== "http:")
     return err(`blocked: only https${policy === "public" ? " is" : " and http are"} allowed`)
+  return allowed(url, policy, notPublicHttp(url))
+}
+
+export interface MailServer {
+  /** An IPv6 address is in brackets. */
+  readonly host: string
+  readonly port: number
+  readonly tls: "implicit" | "starttls"
+}
+
+/** Like `webhookTarget`, for the URL of a mail server. */
+export function mailTarget(text: string, policy: TargetPolicy): Result<MailServer, string> {
+  const [, scheme, authority] = /^(smtps?):\/\/([^/\\?#\s]+)\/?$/.exec(text) ?? []
+  // The parser normalises host names and addresses only for the schemes of the web.
+  const asWeb = `https://${authority}`
+  if (scheme === undefined || !URL.canParse(text) || !URL.canParse(asWeb))
+    return err(
+      "expected smtps://HOST[:PORT] for TLS (port 465), or smtp://HOST[:PORT] for STARTTLS (port 587)",
+    )
+  const tls = scheme === "smtps" ? "implicit" : "starttls"
+  const port = Number(new URL(text).port || (tls === "implicit" ? 465 : 587))
+  if (port === 465 && tls === "starttls") return err("port 465 starts with TLS; write smtps://")
+  if (port === 587 && tls === "implicit") return err("port 587 uses STARTTLS; write smtp://")
+  const wrongPort = `port ${port} is not one for mail submission (${mailPortsAllowed.join(", ")})`
+  const url = allowed(new URL(asWeb), policy, mailPortsAllowed.includes(port) ? undefined : wrongPort)
+  return url.kind === "ok" ? ok({ host: url.value.hostname, port, tls }) : url
+}
+
+/** `objection` is what the policy `public` has against the scheme or the port. */
+function allowed(url: URL, policy: TargetPolicy, objection: string | undefined): Result<URL, string> {
   if (url.username !== "" || url.password !== "")
     return err(
       "blocked: the URL contains credentials, which would appear in logs; set username and password instead",
@@ -40,16 +72,19 @@ export function webhookTarget(text: string, policy: TargetPolicy): Result<URL, s
   // brackets.
   const host = url.hostname.replace(/(?<!\.)\.+$/, "").toLowerCase()
   const forbidden = neverAllowed(host)
-  const reason = policy === "public" ? notPublic(host, url) : forbidden
+  const reason = policy === "public" ? (objection ?? notPublic(host)) : forbidden
   if (reason === undefined) return ok(url)
   return err(`blocked: ${reason}${forbidden === undefined ? allowedByOption : ""}`)
 }
 
 const allowedByOption = "; a witness of your own accepts this with --allow-private-receivers"
 
-function notPublic(host: string, { protocol, port }: URL): string | undefined {
+function notPublicHttp({ protocol, port }: URL): string | undefined {
   if (protocol !== "https:") return "only https is allowed"
-  if (!portsAllowed.includes(port)) return `port ${port} is not 443 or 8443`
+  return portsAllowed.includes(port) ? undefined : `port ${port} is not 443 or 8443`
+}
+
+function notPublic(host: string): string | undefined {
   if (host.startsWith("[") || /^[0-9.]+$/.test(host))
     return `${host} is an IP address, but a host name is required`
   if (!host.includes(".")) return `${host} has no domain`

@@ -9,7 +9,7 @@ import { incidentIoLimits } from "../../../../worker/portable/alerts/receivers/i
 import { ntfyLimits } from "../../../../worker/portable/alerts/receivers/ntfy.ts"
 import { opsgenieLimits } from "../../../../worker/portable/alerts/receivers/opsgenie.ts"
 import { pagerdutyLimits } from "../../../../worker/portable/alerts/receivers/pagerduty.ts"
-import { type Receiver, requestFor } from "../../../../worker/portable/alerts/receivers/receiver.ts"
+import { type HttpReceiver, requestFor } from "../../../../worker/portable/alerts/receivers/receiver.ts"
 import { slackLimits } from "../../../../worker/portable/alerts/receivers/slack.ts"
 import { teamsLimits } from "../../../../worker/portable/alerts/receivers/teams.ts"
 import { telegramLimits } from "../../../../worker/portable/alerts/receivers/telegram.ts"
@@ -88,7 +88,7 @@ const examples = fc.sample(fc.tuple(notificationArbitrary, contextArbitrary), 60
 
 type Body = ReturnType<typeof JSON.parse>
 
-async function holds(receiver: Receiver, check: (body: Body, raw: string) => void): Promise<void> {
+async function holds(receiver: HttpReceiver, check: (body: Body, raw: string) => void): Promise<void> {
   await fc.assert(
     fc.asyncProperty(notificationArbitrary, contextArbitrary, async (notification, context) => {
       const request = await requestFor(notification, receiver, context)

@@ -6,7 +6,7 @@ import type {
   Notification,
   NotifiedIncident,
 } from "../../../../worker/portable/alerts/notification.ts"
-import type { Receiver } from "../../../../worker/portable/alerts/receivers/receiver.ts"
+import type { HttpReceiver } from "../../../../worker/portable/alerts/receivers/receiver.ts"
 
 export const now = wallTime(Date.UTC(2040, 0, 1, 12))
 
@@ -112,9 +112,9 @@ export const receivers = {
     url: "https://hooks.example.com/in/sEcReTpath",
     secret: webhookSecret,
   },
-} as const satisfies { readonly [Kind in Receiver["kind"]]: Extract<Receiver, { kind: Kind }> }
+} as const satisfies { readonly [Kind in HttpReceiver["kind"]]: Extract<HttpReceiver, { kind: Kind }> }
 
-export const allReceivers: readonly Receiver[] = Object.values(receivers)
+export const allReceivers: readonly HttpReceiver[] = Object.values(receivers)
 
 export function answered(
   status: number,

@@ -2,14 +2,14 @@
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
 import type { Outcome } from "../../../../worker/portable/alerts/notification.ts"
-import { classify, type Receiver } from "../../../../worker/portable/alerts/receivers/receiver.ts"
+import { classify, type HttpReceiver } from "../../../../worker/portable/alerts/receivers/receiver.ts"
 import { retryAfterMs, retryAfterSecondsMs } from "../../../../worker/portable/alerts/retry-after.ts"
 import { allReceivers, answered, now, receivers } from "./notification-builder.ts"
 
 const secrets = /sEcReT|tOkEn-of|ABC-DEF|BwcHBw|e93facc0|token-1234|tk_1234|key-1234|plant-topic/
 
 function meaning(
-  receiver: Receiver,
+  receiver: HttpReceiver,
   status: number,
   body: unknown = "",
   headers: Record<string, string> = {},

@@ -8,7 +8,7 @@ import type {
   RequestContext,
 } from "../../../../worker/portable/alerts/notification.ts"
 import {
-  type Receiver,
+  type HttpReceiver,
   requestFor,
   skipReasonOf,
 } from "../../../../worker/portable/alerts/receivers/receiver.ts"
@@ -20,7 +20,7 @@ const advice = `What to do: ${catalogue["site-silent"].advice}`
 const key = "plant-7:0123456789abcdef0123456789abcdef"
 
 async function sent(
-  receiver: Receiver,
+  receiver: HttpReceiver,
   what: Notification,
   context: Partial<RequestContext> = {},
 ): Promise<HttpRequest & { readonly json: ReturnType<typeof JSON.parse> }> {
@@ -36,7 +36,7 @@ async function sent(
 }
 
 function silent(
-  receiver: Receiver,
+  receiver: HttpReceiver,
   what: Notification,
   reference?: string,
 ): Promise<HttpRequest | undefined> {

@@ -13,7 +13,7 @@ import type {
 export type Answered = Extract<HttpAnswer, { kind: "answered" }>
 
 /** Selects the retry schedule (`delivery.ts`). */
-export type Lane = "paging" | "chat" | "webhook"
+export type Lane = "paging" | "mail" | "chat" | "webhook"
 
 export interface Traits {
   readonly lane: Lane
@@ -26,12 +26,16 @@ export interface Traits {
   readonly reminderEvery: Millis | undefined
 }
 
-export interface ReceiverKind<Settings, Name = keyof Settings & string> {
+export interface KindFacts<Settings, Name = keyof Settings & string> {
   readonly traits: Traits
   /** Secret settings. At most their last characters are shown. */
   readonly secrets: readonly Name[]
   /** The settings that say where notifications arrive. A change of the others keeps open alerts open. */
   readonly destination: readonly Name[]
+}
+
+/** A kind that is notified over HTTP. */
+export interface ReceiverKind<Settings, Name = keyof Settings & string> extends KindFacts<Settings, Name> {
   /** `undefined` if there is nothing to send, for example to a message without `reference`. */
   request(
     settings: Settings,

@@ -17,7 +17,8 @@ import { betterStack, betterStackSchema } from "./better-stack.ts"
 import { basicCredentials } from "./credentials.ts"
 import { discord, discordSchema } from "./discord.ts"
 import { incidentIo, incidentIoSchema } from "./incident-io.ts"
-import type { ReceiverKind, Traits } from "./kind.ts"
+import type { KindFacts, ReceiverKind, Traits } from "./kind.ts"
+import { type MailReceiver, mail, mailSchema } from "./mail.ts"
 import { ntfy, ntfySchema } from "./ntfy.ts"
 import { opsgenie, opsgenieSchema } from "./opsgenie.ts"
 import { defaultOutcome } from "./outcome.ts"
@@ -32,6 +33,7 @@ export const receiverSchema = v.variant("kind", [
   betterStackSchema,
   discordSchema,
   incidentIoSchema,
+  mailSchema,
   ntfySchema,
   opsgenieSchema,
   pagerdutySchema,
@@ -42,8 +44,10 @@ export const receiverSchema = v.variant("kind", [
 ])
 
 export type Receiver = v.InferOutput<typeof receiverSchema>
+/** Mail has `sendMail` instead of a request and a response. */
+export type HttpReceiver = Exclude<Receiver, MailReceiver>
 
-const kinds: { readonly [Each in Receiver as Each["kind"]]: ReceiverKind<Each> } = {
+const kinds: { readonly [Each in HttpReceiver as Each["kind"]]: ReceiverKind<Each> } = {
   alertmanager,
   "better-stack": betterStack,
   discord,
@@ -57,17 +61,21 @@ const kinds: { readonly [Each in Receiver as Each["kind"]]: ReceiverKind<Each> }
   webhook,
 }
 
-function kindOf({ kind }: Receiver): ReceiverKind<Receiver, string> {
+function kindOf({ kind }: Receiver): KindFacts<Receiver, string> {
+  return kind === "mail" ? mail : kinds[kind]
+}
+
+function httpKindOf({ kind }: HttpReceiver): ReceiverKind<HttpReceiver, string> {
   return kinds[kind]
 }
 
 /** The request for a notification; `undefined` if it is not sent (`skipReasonOf` has the reason). */
 export async function requestFor(
   notification: Notification,
-  receiver: Receiver,
+  receiver: HttpReceiver,
   context: RequestContext,
 ): Promise<HttpRequest | undefined> {
-  const { traits, request } = kindOf(receiver)
+  const { traits, request } = httpKindOf(receiver)
   return traits.mute[notification.action] === undefined ? request(receiver, notification, context) : undefined
 }
 
@@ -80,9 +88,9 @@ export function skipReasonOf(receiver: Receiver, action: NotificationAction): st
 }
 
 /** Classifies a response. The reason contains no secrets, even if the response does. */
-export function classify(receiver: Receiver, answer: HttpAnswer, now: WallTime): Outcome {
+export function classify(receiver: HttpReceiver, answer: HttpAnswer, now: WallTime): Outcome {
   const cleaned = withoutSecrets(answer, secretTexts(receiver))
-  const own = cleaned.kind === "answered" ? kindOf(receiver).outcome?.(cleaned) : undefined
+  const own = cleaned.kind === "answered" ? httpKindOf(receiver).outcome?.(cleaned) : undefined
   return own ?? defaultOutcome(cleaned, now)
 }
 

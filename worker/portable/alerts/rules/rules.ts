@@ -24,7 +24,7 @@ import { millis } from "../../../../protocol/units.ts"
 import { severitySchema } from "../../../../protocol/witness/schemas.ts"
 import { nameSetting } from "../receivers/kind.ts"
 import { type Receiver, receiverSchema } from "../receivers/receiver.ts"
-import { type TargetPolicy, webhookTarget } from "../target.ts"
+import { mailTarget, type TargetPolicy, webhookTarget } from "../target.ts"
 import { adviceOn, type KnownNames } from "./advice.ts"
 import { parseMatcher } from "./matchers.ts"
 import { messageOf, tableOf } from "./schema-messages.ts"
@@ -194,7 +194,7 @@ export function parseRules(
 /** Reads the settings of one receiver. Each error starts with its key. Never throws. */
 export function parseReceiver(settings: object, policy: TargetPolicy): Result<Receiver, readonly string[]> {
   const parsed = v.safeParse(receiverSchema, settings, { message: messageOf })
-  const problems = parsed.success ? refused(["url"], parsed.output.url, policy) : parsed.issues.map(problemOf)
+  const problems = parsed.success ? refused(["url"], parsed.output, policy) : parsed.issues.map(problemOf)
   if (parsed.success && problems.length === 0) return ok(parsed.output)
   return err(
     problems.map(({ path, message }) => (path.length === 0 ? message : `${dotted(path)}: ${message}`)),
@@ -252,8 +252,8 @@ function contradictions(rules: Document, policy: TargetPolicy): readonly Problem
     ...Object.keys(rules.kind)
       .filter((kind) => knownEntry(kind) === undefined)
       .map((kind, index) => ({ path: ["kind", kind], message: missingKind(kind, index < suggestionsMax) })),
-    ...rules.receiver.flatMap(({ url }, index) => refused(["receiver", index, "url"], url, policy)),
-    ...(rules.heartbeat === undefined ? [] : refused(["heartbeat", "url"], rules.heartbeat.url, policy)),
+    ...rules.receiver.flatMap((receiver, index) => refused(["receiver", index, "url"], receiver, policy)),
+    ...(rules.heartbeat === undefined ? [] : refused(["heartbeat", "url"], rules.heartbeat, policy)),
   ]
 }
 
@@ -294,8 +294,12 @@ function missingKind(kind: string, suggests: boolean): string {
   return `there is no incident kind ${kind}; ${near === undefined ? "docs/reference/alerts.md lists the kinds" : `did you mean ${near}?`}`
 }
 
-function refused(path: ConfigPath, url: string, policy: TargetPolicy): readonly Problem[] {
-  const target = webhookTarget(url, policy)
+function refused(
+  path: ConfigPath,
+  { kind, url }: { readonly kind?: string; readonly url: string },
+  policy: TargetPolicy,
+): readonly Problem[] {
+  const target = kind === "mail" ? mailTarget(url, policy) : webhookTarget(url, policy)
   return target.kind === "ok" ? [] : [{ path, message: target.error }]
 }
 

@@ -25,6 +25,8 @@ const required: Readonly<Record<string, string>> = {
   token: "the token that the service gave you",
   topic: "the topic, which is the last part of its URL",
   chat_id: "the chat's number, or @ and the name of a channel",
+  from: "the sender's mail address",
+  to: "the mail addresses of the recipients",
   requester_email: "the email address of a member of the team",
 }
 
