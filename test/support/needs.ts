@@ -133,7 +133,7 @@ export const needs: readonly Need[] = [
     what: "root, to act as another user",
     isThere: () => process.getuid?.() === 0,
     package: undefined,
-    tests: ["as-user"],
+    tests: ["as-user", "mail"],
   },
   program("script", "bsdutils", ["as-user"]),
   program("ip", "iproute2", [
@@ -375,7 +375,10 @@ export const needs: readonly Need[] = [
   program("zypper", "zypper", ["repository"]),
   program("gpg", "gpg", ["repository"]),
   program("gpg-agent", "gpg-agent", ["repository"]),
+  program("exim4", "exim4-daemon-light", ["mail"]),
+  program("python3", "python3", ["mail"]),
   program("openssl", "openssl", [
+    "mail",
     "import-draft",
     "like-keepalived",
     ...withContainers,

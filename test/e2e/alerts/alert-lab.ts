@@ -5,6 +5,7 @@ import { afterAll, beforeAll } from "vitest"
 import { loadConfigFile } from "../../../node-agent/host/files/toml-file.ts"
 import { callWitness } from "../../../node-agent/host/witness/api.ts"
 import { wallTime } from "../../../protocol/units.ts"
+import { run } from "../../support/cluster/child.ts"
 import { Cluster } from "../../support/cluster/cluster.ts"
 import { type Poster, posterOf, unwrap } from "../../support/cluster/poster.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
@@ -78,6 +79,13 @@ class AlertLab {
     const { configFile, credentialFile } = this.cluster.layout
     const options = ["--config", configFile, "--credential-file", credentialFile]
     return this.cluster.quorumbeat("alerts", ...words, ...options)
+  }
+
+  /** Like `alerts`, for a command that must exit with 1. */
+  failingAlerts(...words: readonly string[]): Promise<string> {
+    const { configFile, credentialFile } = this.cluster.layout
+    const options = ["--config", configFile, "--credential-file", credentialFile]
+    return run([process.execPath, this.#workplace?.program ?? "", "alerts", ...words, ...options], [1])
   }
 
   /** The witness's response to `quorumbeat alerts`, without a process for each question. */
