@@ -37,6 +37,9 @@ export function withProblems(other: Evidence, lists: readonly ProblemList[], pla
     const found = other.standing(condition)
     if (found !== "unknown" && found !== "restarted") return found
     if (open.has(`${condition.kind} ${condition.subject}`)) return "unknown"
+    // After a restart, a check that has not passed yet is no proof of a repair.
+    const isNamed = ({ subject }: ReportedProblem): boolean => condition.subject === `check ${subject}`
+    if (lists.some(({ report }) => report.open.some(isNamed))) return "unknown"
     return isGone(condition, lists) ? "ended" : found
   }
   return { ...other, standing, problems: { open, outages, impact: newest?.report.impact || undefined } }

@@ -20,6 +20,19 @@ const coveredBy: Kinds = {
   "service-failed": ["service-down"],
   "service-lapsed": ["service-down", "voice-lost"],
   "service-unable": ["service-down", "service-failed"],
+  // The status may show only the consequence of what these events report.
+  "site-degraded": [
+    "service-failed",
+    "service-stop-failed",
+    "service-lapsed",
+    "service-alone",
+    "service-exposed",
+    "check-failing",
+    "fence-device-failed",
+    "watchdog-missing",
+    "watchdog-failed",
+    "watchdog-not-fed",
+  ],
 }
 
 /** These cover a kind only if it is a one-off or already over, and happened at about the same time. */
@@ -69,7 +82,8 @@ function covers(other: Incident, incident: Incident, now: WallTime): boolean {
     return kind !== undefined && table[kind]?.some((each) => each === other.kind) === true
   }
   if (other.phase === "resolved" || other.labels.site !== incident.labels.site) return false
-  if (other.subject.startsWith("service ") && other.subject !== incident.subject) return false
+  const areServices = [other, incident].every(({ subject }) => subject.startsWith("service "))
+  if (areServices && other.subject !== incident.subject) return false
   // A warning may not wake anybody.
   if (incident.severity === "critical" && other.severity !== "critical" && !isPast(incident)) return false
   const hasJustEnded = other.phase === "clearing" && now < (other.endedAt ?? 0) + endsWithinMs

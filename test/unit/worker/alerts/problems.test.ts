@@ -73,6 +73,13 @@ describe("[A23] incidents agree with the list of problems", () => {
     expect(sent(router)).toEqual(expected)
   })
 
+  it("a failing check that has no result after a restart is neither resolved nor paged again", () => {
+    const router = new Router()
+    list(router, [problem("check-failing", "a1/disk")]).wait(60)
+    list(router, [problem(undefined, "a1/disk")]).wait(600)
+    expect(sent(router)).toEqual(["trigger check-failing"])
+  })
+
   it("the next post does not undo an operator's resolution", () => {
     const router = new Router()
     list(router, [unable]).wait(60)
