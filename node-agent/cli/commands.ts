@@ -26,6 +26,7 @@ const groups: Readonly<Record<string, Loaders>> = {
     import: async () => (await import("./import/import.ts")).importCommand,
     witness: async () => (await import("./witness/witness.ts")).witness,
     alerts: async () => (await import("./alerts/alerts.ts")).alerts,
+    watch: async () => (await import("./watch/watch.ts")).watch,
     qnetd: async () => (await import("./qnetd/qnetd.ts")).qnetd,
   },
   "Change or repair it": {

@@ -1,10 +1,9 @@
 /** `quorumbeat guard`: checks the fencing token for programs that cannot check it themselves. */
 
-import { delimiter, join } from "node:path"
 import { recordEpoch } from "../host/files/epoch.ts"
 import { CommandFailure, failure, usageFailure } from "../host/output.ts"
-import { canRun } from "../resources/interpreter.ts"
 import { command } from "./command-line/parse.ts"
+import { findProgram } from "./find-program.ts"
 
 /** EX_NOPERM of sysexits(3). */
 const staleStatus = 77
@@ -30,7 +29,7 @@ written, or COMMAND was not found; 2 usage error.`,
   run({ words: [file, name, ...rest], values }) {
     const epoch = values.epoch ?? process.env.QUORUMBEAT_EPOCH
     if (epoch === undefined) throw usageFailure("QUORUMBEAT_EPOCH is not set; see `quorumbeat guard --help`")
-    const program = find(name)
+    const program = findProgram(name)
     const outcome = recordEpoch(file, epoch)
     if (outcome.kind === "failed") throw failure(outcome.reason)
     if (outcome.kind === "over")
@@ -41,15 +40,6 @@ written, or COMMAND was not found; 2 usage error.`,
     return become(program, [name, ...rest])
   },
 })
-
-/** Finds a program as a shell does: a name with a slash is a path, other names are searched in PATH. */
-function find(name: string): string {
-  const directories = (process.env.PATH ?? "").split(delimiter)
-  const candidates = name.includes("/") ? [name] : directories.map((directory) => join(directory, name))
-  const found = candidates.find(canRun)
-  if (found === undefined) throw failure(`${name}: not found, or not executable`)
-  return found
-}
 
 /** Replaces this process with the command, so signals and exit status pass through. Does not return. */
 function become(program: string, line: readonly string[]): never {

@@ -14,6 +14,7 @@ import { lossMax } from "../frames/frame.ts"
 import { type Millis, millis, nodeId, siteId, ticketName } from "../units.ts"
 import { changesServices, firstRelease } from "../version.ts"
 import { bounds } from "./bounds.ts"
+import { checkKeys } from "./check-keys.ts"
 import type { Kinds } from "./kind.ts"
 import { clockLimit, defaults, linkThresholds } from "./profiles.ts"
 import {
@@ -28,7 +29,6 @@ import {
   tables,
   type Value,
   withDefault,
-  withDerivedDefault,
   withOmittedDefault,
 } from "./schema.ts"
 import { serviceKeys } from "./services.ts"
@@ -37,7 +37,6 @@ import {
   argument,
   checkInterval,
   clusterName,
-  commandLine,
   fenceAgent,
   filePath,
   integer,
@@ -341,48 +340,6 @@ export const fenceKeys = {
   ),
 }
 
-const live = { since: 4, liveSince: 4 } as const
-const checkEvery = millis(2_000)
-/** Each run starts a process, so a shorter interval is probably a mistake in the unit. */
-const betweenRuns = milliseconds(100, bounds.resourceTimeout)
-
-/** SPEC CK. */
-export const checkKeys = {
-  name: required("name", plainName, "Unique name of the check.").with({ since: 4 }),
-  run: required("run", commandLine, "Program to run, without a shell. Exit status 0 passes.").with({
-    ...live,
-    isSecret: true,
-  }),
-  interval: withDefault("interval_ms", betweenRuns, checkEvery, "Interval between runs.").with(live),
-  timeout: withDerivedDefault(
-    "timeout_ms",
-    timeLimit,
-    {
-      text: "`interval_ms`",
-      from: ({ interval_ms }) => (typeof interval_ms === "number" ? millis(interval_ms) : checkEvery),
-    },
-    "Time after which a run is killed and has failed.",
-  ).with(live),
-  fall: withDefault(
-    "fall",
-    integer(1, bounds.failures),
-    3,
-    "Consecutive failed runs after which a passing check fails.",
-  ).with(live),
-  rise: withDefault(
-    "rise",
-    integer(1, bounds.failures),
-    2,
-    "Consecutive successful runs after which a failing check passes.",
-  ).with(live),
-  user: optional(
-    "user",
-    pattern(/^[A-Za-z_][A-Za-z0-9._-]{0,31}$/, "the name of a user, for example nobody"),
-    "User that runs the program.",
-    "the agent's",
-  ).with(live),
-}
-
 const profileName: Value<"industrial" | "energy" | "fast" | "relaxed"> = {
   ...oneOf("industrial", "energy", "fast", "relaxed"),
   addition: (found) => (found === "fast" ? { name: 'profile = "fast"', since: 4 } : undefined),
@@ -407,7 +364,7 @@ export const clusterKeys = {
     oneOf("standard", "metro"),
     "standard",
     "Predefined timings between sites. `metro` replaces a lost site sooner, and needs a short, reliable WAN.",
-  ).with(live),
+  ).with({ since: 4, liveSince: 4 }),
   salt: optional(
     "salt",
     pattern(/^[0-9a-f]{32,64}$/, "32 to 64 hexadecimal digits, from `openssl rand -hex 16`"),
@@ -461,7 +418,7 @@ export const fileOf = (kinds: Kinds) =>
       "check",
       tables("[[check]]", { min: 0, max: bounds.checks }, shape(checkKeys)),
       [],
-      "Health checks, which choose among the nodes of a service.",
+      "Health checks, which choose among the nodes of a service, or only raise alerts.",
     ).with({ since: 4 }),
     fences: withDefault(
       "fence",

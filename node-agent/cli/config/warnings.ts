@@ -46,8 +46,13 @@ export function warningsOf(config: ClusterConfig): readonly string[] {
     ...[...services, ...clones].flatMap((service) => unusedResources(service, config)),
     ...clones.flatMap((clone) => clonedDisks(clone).map((text) => `service ${clone.name}: ${text}`)),
     ...(config.checks ?? [])
-      .filter(({ name }) => !services.some((service) => checksOf(service).includes(name)))
-      .map(({ name }) => `check ${name}: no service names it in prefer or require, so it never runs`),
+      .filter(
+        ({ name, isWatched }) => !isWatched && !services.some((service) => checksOf(service).includes(name)),
+      )
+      .map(
+        ({ name }) =>
+          `check ${name}: no service names it in prefer or require, so it never runs. To run it on its own, add watch = true`,
+      ),
     ...fences.flatMap((device) =>
       [...falseConfirmations(device), ...sharedPlugs(device, config), ...copiedDevices(device, config)].map(
         (text) => `fence device ${device.name}: ${text}`,

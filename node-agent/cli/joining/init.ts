@@ -52,6 +52,7 @@ const options = {
   ...locationOption,
   yes: { about: "create a new cluster without asking, with defaults for the other settings" },
   "no-wait": { about: "do not wait for the second node; add it later with `quorumbeat invite`" },
+  alone: { about: "like --no-wait, but on a terminal also start the agent, to watch a single machine" },
   ...configOption,
   ...nodeOption,
   key: { value: "FILE", default: defaultPaths.nodeKey, about: "key of this node" },
@@ -138,7 +139,9 @@ async function addressWarnings(config: ClusterConfig, self: NodeConfig): Promise
 /** Options that answer a question say that this is the first node of a new cluster. */
 function isAnswered(word: string | undefined, values: InitValues): boolean {
   const { cluster, site, link, ip, draft, witness, yes, "no-wait": noWait } = values
-  return yes || noWait || (word ?? cluster ?? site ?? link ?? ip ?? draft ?? witness) !== undefined
+  return (
+    yes || noWait || values.alone || (word ?? cluster ?? site ?? link ?? ip ?? draft ?? witness) !== undefined
+  )
 }
 
 /** Without options, asks only on a terminal, and only if nothing is set up yet. */
@@ -194,7 +197,11 @@ async function beginCluster(answers: Given, values: InitValues): Promise<number>
   }
   prepareRingKey(values["ring-key"], true, true)
   await prepareState(values["state-dir"], config, self)
-  if (values["no-wait"]) return ready(config, self)
+  if (values.alone && (await startAgent(config, self.name, values))) {
+    print("to be paged when this machine dies: quorumbeat alerts add KIND URL")
+    return exitStatus.done
+  }
+  if (values["no-wait"] || values.alone) return ready(config, self)
   const files = { configFile, ringKeyFile: values["ring-key"], runtimeDirectory: defaultPaths.runtime }
   const status = await admitOne({
     self,

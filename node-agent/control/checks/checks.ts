@@ -14,7 +14,7 @@ import { reasonOf } from "../../../protocol/result.ts"
 import { elapsed, millis } from "../../../protocol/units.ts"
 import { checksOn, noRuns, withRun } from "../../core/service/checks/runs.ts"
 import { removeQuietly } from "../../host/files/replace.ts"
-import { monotonicNow } from "../../host/kernel/clock.ts"
+import { monotonicNow, wallNow } from "../../host/kernel/clock.ts"
 import { bootId } from "../../host/kernel/machine-identity.ts"
 import { endLeftovers, endLeftoversOf } from "../../host/programs/leftovers.ts"
 import { runOperation } from "../../host/programs/operation.ts"
@@ -22,6 +22,7 @@ import { statusOf } from "../../host/programs/outcome.ts"
 import { OutputFile, outputPath } from "../../host/programs/output-file.ts"
 import { missingProgram } from "../../resources/program.ts"
 import type { RunnersOptions } from "../services/runners.ts"
+import { builtInFailure, programOf } from "./built-in.ts"
 import { type Account, accountOf } from "./command.ts"
 
 type Options = Pick<RunnersOptions, "config" | "node" | "runtimeDirectory" | "emit">
@@ -128,7 +129,8 @@ class CheckRunner {
 
   /** Returns or throws why the run failed. Undefined if it succeeded. */
   async #runOnce(file: OutputFile): Promise<string | undefined> {
-    const { name, run, user, timeout } = this.check
+    const { name, user, timeout } = this.check
+    const run = programOf(this.check)
     const { config, node } = this.#options
     const { signal } = this.#aborter
     if (this.#mayLinger && (await endLeftoversOf(name, this.#directory)).some(({ ended }) => !ended))
@@ -163,7 +165,8 @@ class CheckRunner {
     )
     file.drain()
     this.#mayLinger = outcome.kind === "not-ended"
-    if (outcome.kind === "exited" && outcome.status === 0) return undefined
+    if (outcome.kind === "exited" && outcome.status === 0)
+      return builtInFailure(this.check, this.#lastLine, wallNow())
     const why = outcome.kind === "timed-out" ? endings.timedOut(timeout) : endings.exited(statusOf(outcome))
     return this.#lastLine === "" ? why : `${why}: ${this.#lastLine}`
   }

@@ -5,6 +5,7 @@ import { millis } from "../../../protocol/units.ts"
 import { asOneLine } from "../../host/programs/one-line.ts"
 import { ask } from "../../host/programs/query.ts"
 import { missingProgram } from "../../resources/program.ts"
+import { programOf } from "./built-in.ts"
 
 export interface Account {
   /** Goes before a command line. Empty if the agent is that user. */
@@ -36,7 +37,9 @@ export async function accountOf(
 }
 
 /** Why the check could never pass on this machine. Does not run its program. */
-export async function checkProblems({ run: [program = ""], user }: CheckConfig): Promise<readonly string[]> {
+export async function checkProblems(check: CheckConfig): Promise<readonly string[]> {
+  const { user } = check
+  const [program = ""] = programOf(check)
   const missing = missingProgram(program)?.detail
   const problems = missing === undefined ? [] : [missing]
   if (user === undefined) return problems

@@ -67,10 +67,11 @@ export async function checkMachine(
       .map(async (check) => {
         const prevents = services.filter((each) => each.require?.includes(check.name)).map(({ name }) => name)
         const subject = `check ${check.name}`
-        const problems = [...(await checkProblems(check)), ...wrappedProblems(check.run)].map(
+        const { run = [] } = check
+        const problems = [...(await checkProblems(check)), ...wrappedProblems(run)].map(
           (text): MachineFinding => ({ level: "problem", subject, text, prevents }),
         )
-        const warnings = check.run
+        const warnings = run
           .flatMap((word) => (word.startsWith("/") && keepalivedUse(word)) || [])
           .map((use): MachineFinding => ({ level: "warning", subject, ...use, prevents: [] }))
         return [...problems, ...warnings]

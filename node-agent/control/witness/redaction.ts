@@ -5,6 +5,7 @@
  * - A *report* comes from a driver, a check or a fence agent. Only known phrases at its start are kept.
  * - A *sentence* comes from the core, which quotes a report only after a colon or in brackets. The rest of
  *   the sentence from there is treated as a report.
+ * - The output of a check with `send_output` stays as it is.
  */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { type EventKind, entryOfKind } from "../../../protocol/events/catalogue.ts"
@@ -28,6 +29,7 @@ const otherEventsWithReport: readonly EventKind[] = ["fence-failed", "fence-devi
 
 export function redactedEvent(event: ReportedEvent, config: ClusterConfig): ReportedEvent {
   const { kind, severity, detail } = event
+  if (kind === "check-failing" && sendsOutput(config, event.subject.split("/")[1])) return event
   const isIn = (kinds: readonly string[]): boolean => kinds.includes(kind)
   if (isIn(eventsWithSentence)) return { ...event, detail: sentence(detail, namesIn(config)).slice(0, 512) }
   const hasReport =
@@ -57,6 +59,7 @@ export function redactedStatus(answer: StatusAnswer, config: ClusterConfig): Sta
     }
     if (typeof value !== "object" || value === null || ownPath.test(path)) return value
     if (Array.isArray(value)) return value.map((each) => redacted(each, path))
+    if (path === ".status.checks" && "name" in value && sendsOutput(config, value.name)) return value
     if ("detail" in value && "cause" in value && ownCauses.some((cause) => cause === value.cause))
       return value
     return Object.fromEntries(
@@ -64,6 +67,10 @@ export function redactedStatus(answer: StatusAnswer, config: ClusterConfig): Sta
     )
   }
   return redacted(answer, "") as StatusAnswer
+}
+
+function sendsOutput({ checks = [] }: ClusterConfig, name: unknown): boolean {
+  return checks.some((check) => check.name === name && check.sendsOutput)
 }
 
 const commandNames = ["quorumbeat ", "service accept-loss", "fence confirm"]

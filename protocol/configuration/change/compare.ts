@@ -6,9 +6,10 @@
  */
 import { isSameData } from "../../canonical.ts"
 import type { NodeId } from "../../units.ts"
+import { checkKeys } from "../check-keys.ts"
 import type { ClusterConfig, FenceDevice, ServiceConfig } from "../cluster.ts"
 import { isTable } from "../errors.ts"
-import { checkKeys, clusterKeys, fenceKeys, nodeKeys, siteKeys, ticketKeys } from "../keys.ts"
+import { clusterKeys, fenceKeys, nodeKeys, siteKeys, ticketKeys } from "../keys.ts"
 import type { Kinds } from "../kind.ts"
 import { keysFor } from "../lookup.ts"
 import type { Fields, Key, Keys } from "../schema.ts"

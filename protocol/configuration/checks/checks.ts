@@ -42,6 +42,7 @@ export function checkDraft(draft: Draft, kinds: Kinds): void {
     checkClone(service, kinds)
     checkCompanions(draft, service)
   }
+  for (const check of draft.checks) checkHealthCheck(check)
   checkLinkThresholds(draft)
   checkTimings(draft)
 }
@@ -269,6 +270,17 @@ function checkCompanions(draft: Draft, service: ServiceDraft): void {
         `found ${name}, which runs on none of the nodes of this service [C19]`,
       )
   }
+}
+
+function checkHealthCheck({ table, isWatched }: Draft["checks"][number]): void {
+  const [first, second] = ["run", "disk", "file"].filter((key) => has(table, key))
+  if (first === undefined) refuse(table, "run", "found none of run, disk and file, expected one of them")
+  if (second !== undefined) refuse(table, second, `found ${first} too, expected only one of them`)
+  for (const [key, needed] of Object.entries({ full_percent: "disk", max_age_s: "file", file: "max_age_s" }))
+    if (has(table, key) && !has(table, needed))
+      refuse(table, key, `found it without ${needed}, expected both`)
+  if (has(table, "nodes") && isWatched === false)
+    refuse(table, "nodes", "found it without watch = true, expected both")
 }
 
 function checkLinkThresholds({ links }: Draft): void {

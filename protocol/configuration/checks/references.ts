@@ -83,6 +83,7 @@ export function checkReferences(draft: Draft): void {
     }
   }
   checkOrder(draft.services)
+  for (const check of draft.checks) checkNames(check.table, "nodes", check.nodes, nodes)
   for (const fence of draft.fences) {
     checkNames(fence.table, "nodes", fence.nodes, nodes)
     const own = (fence.nodes ?? []).flatMap((name) => (name === undefined ? [] : [name]))

@@ -25,6 +25,8 @@ export class MockCloudflare {
   /** Method and path of each call of the API, with `A` for the account's Workers. */
   readonly calls: string[] = []
   intercept: Interceptor = (_, proceed) => proceed()
+  /** The addresses to which Workers can connect, and the certificates that they trust. */
+  outgoing: { readonly reachable?: readonly string[]; readonly authorities?: readonly string[] } = {}
   readonly #folder: string
   readonly #runtimes = new Map<string, Runtime>()
   readonly #api = createServer((from, to) => void this.#serveApi(from, to).catch(() => to.destroy()))
@@ -115,7 +117,9 @@ export class MockCloudflare {
     if (worker === undefined) return void to.writeHead(404).end("error code: 1042")
     const asset = worker.assets.get(path)
     if (asset !== undefined) return void to.writeHead(200, { "content-type": asset.type }).end(asset.content)
-    const runtime = this.#runtimes.get(name) ?? new Runtime(join(this.#folder, name))
+    const runtime =
+      this.#runtimes.get(name) ??
+      new Runtime(join(this.#folder, name), this.outgoing.reachable, this.outgoing.authorities)
     this.#runtimes.set(name, runtime)
     const port = await runtime.port(worker)
     const forwarded = request({ host: "127.0.0.1", port, method, path, headers, agent: false }, (response) =>

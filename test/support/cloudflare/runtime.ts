@@ -26,10 +26,15 @@ const quote = JSON.stringify
 export class Runtime {
   readonly #folder: string
   readonly #reachable: readonly string[]
+  readonly #authorities: readonly string[]
   #running: { readonly process: ChildProcess; readonly port: Promise<number> } | undefined
 
-  /** The objects' storage is in `folder`, and outlasts uploads. The Worker can connect only to `reachable`. */
-  constructor(folder: string, reachable: readonly string[] = []) {
+  /**
+   * The objects' storage is in `folder`, and outlasts uploads. The Worker can connect only to `reachable`, and
+   * trusts only the certificates in `authorities`.
+   */
+  constructor(folder: string, reachable: readonly string[] = [], authorities: readonly string[] = []) {
+    this.#authorities = authorities
     this.#reachable = reachable
     this.#folder = folder
   }
@@ -39,7 +44,10 @@ export class Runtime {
     if (this.#running !== undefined) return this.#running.port
     mkdirSync(join(this.#folder, "objects"), { recursive: true })
     writeFileSync(join(this.#folder, "main.js"), upload.code)
-    writeFileSync(join(this.#folder, "workerd.capnp"), configuration(upload, this.#reachable))
+    writeFileSync(
+      join(this.#folder, "workerd.capnp"),
+      configuration(upload, this.#reachable, this.#authorities),
+    )
     const process = spawn(workerd, ["serve", "workerd.capnp", "--control-fd=3"], {
       cwd: this.#folder,
       stdio: ["ignore", "inherit", "inherit", "pipe"],
@@ -62,6 +70,7 @@ export class Runtime {
 function configuration(
   { compatibilityDate, compatibilityFlags, bindings }: Upload,
   reachable: readonly string[],
+  authorities: readonly string[],
 ): string {
   const classes = bindings.flatMap(({ class_name }) => class_name ?? [])
   const bound = bindings.flatMap(({ name, text, class_name }) => {
@@ -81,7 +90,7 @@ const config :Workerd.Config = (
       bindings = [${bound}],
     )),
     (name = "disk", disk = (path = "objects", writable = true)),
-    (name = "internet", network = (allow = ${quote(reachable)})),
+    (name = "internet", network = (allow = ${quote(reachable)}, tlsOptions = (trustedCertificates = ${quote(authorities)}))),
   ],
   sockets = [(name = "http", address = "127.0.0.1:0", http = (), service = "main")],
 );

@@ -15,6 +15,7 @@ const cloudflare = new MockCloudflare(folder, () => ({
   cert: readFileSync(certificate, "utf8"),
   key: readFileSync(key, "utf8"),
 }))
+cloudflare.outgoing = { reachable: [`${address}/32`], authorities: [readFileSync(certificate, "utf8")] }
 cloudflare.intercept = (call, proceed) => {
   const name = /^POST A\/scripts\/(.*)\/subdomain$/.exec(call)?.[1]
   if (name !== undefined)

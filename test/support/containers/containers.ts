@@ -78,10 +78,12 @@ export class Containers {
   async startCloudflare(): Promise<void> {
     const files = ["https.pem", "https.key", "cloudflare"].map((name) => this.#file(name))
     const serve = [process.execPath, join(import.meta.dirname, "../cloudflare/serve.ts")]
+    // Workers resolve the same names as the containers. `ip netns exec` keeps the mount private.
+    const withHosts = ["sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', this.#file("hosts")]
     const mock = new Child({
       name: "the mock of Cloudflare",
       logFile: this.#file("cloudflare.log"),
-      program: [...this.outside, ...serve, ...files, outsideAddress, this.#file("hosts")],
+      program: [...this.outside, ...withHosts, ...serve, ...files, outsideAddress, this.#file("hosts")],
     })
     this.#cloudflare = mock
     const timeout = { what: `${mock.name} starts`, limit: 60_000, instead: () => mock.lastWords() }

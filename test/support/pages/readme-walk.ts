@@ -66,9 +66,12 @@ export class ReadmeWalk {
   /** Placeholders for which a value was pasted. */
   readonly pasted: string[] = []
   readonly #containers: Containers
+  readonly #own: Readonly<Record<string, string>>
   #previous: Terminal | undefined
 
-  constructor(containers: Containers) {
+  /** `own` has the operator's values for further placeholders. */
+  constructor(containers: Containers, own: Readonly<Record<string, string>> = {}) {
+    this.#own = own
     this.#containers = containers
   }
 
@@ -86,7 +89,7 @@ export class ReadmeWalk {
       this.#previous = terminal
       open.push(this.#attend(terminal, dialogue))
       // `init` waits for the next step.
-      if (!command.startsWith("quorumbeat init")) await Promise.all(open)
+      if (!command.startsWith("quorumbeat init") || command.includes("--alone")) await Promise.all(open)
     }
   }
 
@@ -109,7 +112,7 @@ export class ReadmeWalk {
     this.pasted.push(placeholder)
     if (placeholder === "API-TOKEN") return apiToken
     const pattern = printedValues[placeholder as keyof typeof printedValues]
-    return text.replace(placeholder, (await this.#previous?.shows(pattern)) ?? "")
+    return text.replace(placeholder, this.#own[placeholder] ?? (await this.#previous?.shows(pattern)) ?? "")
   }
 }
 

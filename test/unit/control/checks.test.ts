@@ -1,13 +1,15 @@
 /** SPEC CK2: the control process runs the health checks of its node, with real programs. */
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { existsSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { warningsOf } from "../../../node-agent/cli/config/warnings.ts"
+import { builtInFailure } from "../../../node-agent/control/checks/built-in.ts"
 import { HealthChecks } from "../../../node-agent/control/checks/checks.ts"
 import type { ControlEvent } from "../../../node-agent/control/messages.ts"
 import { checkMachine } from "../../../node-agent/control/preflight/check.ts"
 import { noRuns, withRun } from "../../../node-agent/core/service/checks/runs.ts"
 import { readStat } from "../../../node-agent/host/programs/processes.ts"
+import { wallTime } from "../../../protocol/units.ts"
 import { errorsOf, oneSite, type Plain, parse, service } from "../../support/config-builder.ts"
 import { clusterConfig, eventually, temporaryDirectory } from "./fixtures.ts"
 
@@ -25,7 +27,11 @@ function running(script: string, keys: Plain = {}, directory = temporaryDirector
     if (event.kind === "check-ran") reported.push(event.passes ? "passes" : event.output)
   }
   const run = ["/bin/sh", "-c", `cd ${directory}; ${script}`]
-  const checks = new HealthChecks({ ...configWith({ run, ...keys }), runtimeDirectory: directory, emit })
+  const checks = new HealthChecks({
+    ...configWith("file" in keys || "disk" in keys ? keys : { run, ...keys }),
+    runtimeDirectory: directory,
+    emit,
+  })
   onTestFinished(() => checks.close())
   const lines = (name: string) =>
     existsSync(join(directory, name))
@@ -134,7 +140,7 @@ test.each([
 
 test("a check that no service names gets a warning", () => {
   expect(warningsOf(configWith({ run: ["/bin/true"] }, {}).config)).toContain(
-    "check proxy: no service names it in prefer or require, so it never runs",
+    "check proxy: no service names it in prefer or require, so it never runs. To run it on its own, add watch = true",
   )
 })
 
@@ -144,9 +150,46 @@ test.each([
   [[], { prefer: ["proxy"] }, "found no [[check]] table"],
   [[proxy], { require: ["proxi"] }, "did you mean proxy?"],
   [[proxy], { prefer: ["proxy"], require: ["proxy"] }, "in require too"],
+  [[{ name: "proxy" }], {}, "none of run, disk and file"],
+  [[{ ...proxy, disk: "/" }], {}, "found run too"],
+  [[{ name: "job", file: "/stamp" }], {}, "without max_age_s"],
+  [[{ ...proxy, full_percent: 80 }], {}, "without disk"],
+  [[{ ...proxy, nodes: ["n1"] }], {}, "without watch = true"],
+  [[{ ...proxy, watch: true, nodes: ["nowhere"] }], {}, "expected one of"],
   [[proxy, proxy], {}, "no other check"],
   [[{ ...proxy, run: ["true"] }], {}, "absolute path"],
 ])("[C4] the checks %j with %j are refused", (check, use, message) => {
   const errors = errorsOf(parse({ ...oneSite(3), check, service: [service("web", use)] }))
   expect(errors.map((each) => each.message).join()).toContain(message)
+})
+
+test("[CK12] a watched file fails while it is missing, too old or in the future", async () => {
+  const file = join(temporaryDirectory(), "done $(now)")
+  const { reported } = running("", { file, max_age_s: 3_600 })
+  expect(await eventually(() => reported[0])).toContain("No such file or directory")
+  for (const [date, text] of [
+    ["2020-03-04T05:06Z", "has not been modified since 2020-03-04 05:06 UTC"],
+    [Date.now() + 3_600_000, "in the future"],
+  ] as const) {
+    writeFileSync(file, "done")
+    await eventually(() => reported.at(-1) === "passes")
+    utimesSync(file, new Date(date), new Date(date))
+    await eventually(() => reported.at(-1)?.includes(text))
+  }
+})
+
+test("[CK12] a file system without a size does not pass as empty", async () => {
+  const { reported } = running("", { disk: "/proc" })
+  expect(await eventually(() => reported[0])).toBe("the file system of /proc reports no size")
+})
+
+test.each([
+  ["100 11 11 100 11", undefined],
+  ["100 14 9 100 50", "/ is 91% full"],
+  ["100 50 50 100 10", "/ has used 90% of its inodes"],
+  ["100 50 50 0 0", undefined],
+  ["", "unexpected output of stat: "],
+])("[CK12] a disk with the blocks and inodes %j gives %s", (line, failure) => {
+  const { checks = [] } = configWith({ disk: "/" }).config
+  expect(checks.map((check) => builtInFailure(check, line, wallTime(0)))).toEqual([failure])
 })

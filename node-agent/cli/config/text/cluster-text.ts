@@ -149,7 +149,7 @@ export function withoutService(text: string, name: string, version: number): str
   return withoutTables(versioned(text, version), "service", [name]).text
 }
 
-/** The file without these nodes, which also leave the `nodes` of services and resources. */
+/** The file without these nodes, which also leave the `nodes` of services, resources and checks. */
 export function withoutNodes(text: string, names: readonly string[]): string {
   let file = withoutTables(new TomlEditor(text), "node", names)
   const pathsIn = (path: ConfigPath): readonly ConfigPath[] => {
@@ -157,11 +157,19 @@ export function withoutNodes(text: string, names: readonly string[]): string {
     // From the last to the first, because a removal shifts the later ones.
     return Array.isArray(tables) ? tables.map((_, index) => [...path, index]).reverse() : []
   }
-  for (const path of pathsIn(["service"]).flatMap((each) => [...pathsIn([...each, "resource"]), each])) {
+  const isUsed = (check: ConfigPath): boolean =>
+    pathsIn(["service"])
+      .flatMap((service) => ["prefer", "require"].flatMap((key) => file.get([...service, key])))
+      .includes(file.get([...check, "name"]))
+  const ofServices = pathsIn(["service"]).flatMap((each) => [...pathsIn([...each, "resource"]), each])
+  for (const path of [...ofServices, ...pathsIn(["check"])]) {
     const nodes = file.get([...path, "nodes"])
     if (!Array.isArray(nodes) || !nodes.some((name) => names.includes(name))) continue
     const rest = nodes.filter((name) => !names.includes(name))
-    file = rest.length === 0 ? file.remove(path) : file.set([...path, "nodes"], rest)
+    if (rest.length > 0) file = file.set([...path, "nodes"], rest)
+    else if (path[0] === "check" && isUsed(path))
+      file = file.remove([...path, "nodes"]).remove([...path, "watch"])
+    else file = file.remove(path)
   }
   return file.text
 }

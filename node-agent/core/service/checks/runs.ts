@@ -26,9 +26,13 @@ export function checksOf({ require = [], prefer = [] }: ServiceConfig): readonly
   return [...require, ...prefer]
 }
 
-/** The checks that a node runs: those of the services that it may run. */
-export function checksOn({ checks = [], services }: ClusterConfig, node: NodeId): readonly CheckConfig[] {
-  return checks.filter(({ name }) =>
-    services.some((service) => service.nodes.includes(node) && checksOf(service).includes(name)),
-  )
+/** A node runs the checks that watch it (SPEC CK12), and those of the services that it may run. */
+export function runsCheck({ nodes, services }: ClusterConfig, node: NodeId, check: CheckConfig): boolean {
+  const isListed = nodes.some(({ id, name }) => id === node && (check.nodes?.includes(name) ?? true))
+  if (check.isWatched && isListed) return true
+  return services.some((service) => service.nodes.includes(node) && checksOf(service).includes(check.name))
+}
+
+export function checksOn(config: ClusterConfig, node: NodeId): readonly CheckConfig[] {
+  return (config.checks ?? []).filter((check) => runsCheck(config, node, check))
 }

@@ -8,7 +8,7 @@ import { excludedText } from "../coordinator/reasons.ts"
 import type { ServiceState } from "../state.ts"
 import { shouldPass } from "./reports.ts"
 import { flawOn, unpassedOn } from "./results.ts"
-import { checksOf } from "./runs.ts"
+import { checksOf, runsCheck } from "./runs.ts"
 
 export interface CheckStatus {
   readonly name: string
@@ -29,9 +29,10 @@ export interface CheckStatus {
 /** Undefined if there are none. */
 export function checksStatus(node: ServiceState): readonly CheckStatus[] | undefined {
   const { config, view } = node
-  return config.checks?.map(({ name }) => {
+  return config.checks?.map((check) => {
+    const { name } = check
     const users = config.services.filter((service) => checksOf(service).includes(name))
-    const members = (view?.members ?? []).filter((id) => users.some(({ nodes }) => nodes.includes(id)))
+    const members = (view?.members ?? []).filter((id) => runsCheck(config, id, check))
     return {
       name,
       services: users.map((service) => service.name),
