@@ -8,6 +8,7 @@ import { apiSocketPath } from "../control/api/local-api.ts"
 import { print } from "../host/output.ts"
 import type { ClusterReport } from "../qnetd/host/report.ts"
 import type { StatusAnswer } from "../status/report/answer.ts"
+import { hasNoServices } from "../status/verdict/next-failure.ts"
 import { judge, reasonsOf } from "../status/verdict/verdict.ts"
 import { agentOption, fetchStatus } from "./agent-client.ts"
 import { command } from "./command-line/parse.ts"
@@ -75,8 +76,12 @@ export function findingsIn(answer: StatusAnswer): Findings {
   const summary = [
     `${alive} of ${nodes} nodes`,
     rights.voice.held ? "quorum" : "NO QUORUM",
-    `${running + elsewhere.length} of ${services.length} services running${places && ` (${places})`}`,
-    `next failure ${outcome.replace("-", " ")}`,
+    ...(hasNoServices(answer.status)
+      ? ["no services"]
+      : [
+          `${running + elsewhere.length} of ${services.length} services running${places && ` (${places})`}`,
+          `next failure ${outcome.replace("-", " ")}`,
+        ]),
   ].join(", ")
   const trips = peers.flatMap(({ links }) => links.flatMap(({ rtt_ms }) => rtt_ms ?? []))
   const data = [

@@ -10,6 +10,11 @@ export function unknownBecause(reason: string): NextFailure {
   return { outcome: "unknown", text: `unknown: ${reason}`, because: reason, details: [] }
 }
 
+/** The cluster only watches its machines. */
+export function hasNoServices({ services, clones = [] }: NodeStatus): boolean {
+  return services.length + clones.length === 0
+}
+
 /** `survived` is the last answer, and needs a forecast for every service that should run at this site. */
 export function nextFailureOf(
   status: NodeStatus,
@@ -30,6 +35,8 @@ export function nextFailureOf(
   if (doubts.length > 0) return { outcome: "unknown", text: "unknown", details }
   if (found.site_loss.length > 0) return unknownBecause("the loss of the whole site may not be survived")
   const [first] = outlook
+  if (first === undefined && hasNoServices(status))
+    return { outcome: "survived", text: "no services, so nothing needs to fail over", details: [] }
   if (first === undefined) {
     const sites = [...new Set(found.services.flatMap(({ site }) => site ?? []))]
     return unknownBecause(

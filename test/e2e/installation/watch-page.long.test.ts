@@ -85,6 +85,8 @@ it("at most six commands lead to a healthy machine that is watched", async () =>
       )
     ).output,
   ) // DEBUG
+  expect(await a1.must("quorumbeat status; quorumbeat check")).not.toMatch(/unknown/i)
+  expect((await a1.run("quorumbeat doctor")).output).not.toMatch(/UNKNOWN +(firewall|next-failure)/)
 })
 
 it("a program is watched with one command, which can be repeated and undone", async () => {

@@ -58,7 +58,7 @@ const headlines: Partial<Record<SceneName, readonly [string, string]>> = {
   "pair with a hung agent": ["No contact. The agent on n1 is not responding.", ""],
   blocked: ["Blocked. api waits for you to confirm that n1 is off.", "no no"],
   "single node": ["Healthy. Everything runs.", "not-covered"],
-  "no services": ["Healthy. The cluster is ready for its first service.", ""],
+  "no services": ["Healthy. The cluster watches its machines, and has no services.", ""],
   "three nodes": [survives, "yes yes"],
   "no quorum": ["No quorum. Nothing may run on n1.", ""],
   down: ["Down. No service runs.", ""],
@@ -114,7 +114,7 @@ describe.each(sceneNames)("%s", (name) => {
       "data-next-failure": verdict.next_failure.outcome,
     })
     expect(answers.length > 0 && answers.every((each) => each === "yes")).toBe(
-      verdict.next_failure.outcome === "survived",
+      verdict.next_failure.outcome === "survived" && name !== "no services",
     )
   })
 

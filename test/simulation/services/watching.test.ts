@@ -1,6 +1,7 @@
 /** Clusters without services, and checks that stand alone (SPEC CK12). */
 
 import { expect, test } from "vitest"
+import { findingsIn } from "../../../node-agent/cli/check.ts"
 import { withoutNodes } from "../../../node-agent/cli/config/text/cluster-text.ts"
 import { TomlEditor } from "../../../node-agent/cli/config/text/toml-editor.ts"
 import { redactedEvent, redactedStatus } from "../../../node-agent/control/witness/redaction.ts"
@@ -23,6 +24,18 @@ function formed(keys: Plain, size = 3): World {
   world.run(20_000)
   return world
 }
+
+test.each([1, 3])(
+  "a cluster of %i without services is healthy, and its next failure is not unknown",
+  (size) => {
+    const answer = answerWith(statusAt(formed({ watch: true }, size), nodeId(1)))
+    expect(judge(answer)).toMatchObject({ state: "healthy", next_failure: { outcome: "survived" } })
+    expect(findingsIn(answer)).toEqual({
+      result: "OK",
+      lines: [expect.stringContaining("quorum, no services |")],
+    })
+  },
+)
 
 test.each([
   [{}, []],

@@ -111,7 +111,9 @@ describe.each(sceneNames)("%s", (name) => {
   test("check shows the verdict", () => {
     const { result, lines } = findingsIn(answer)
     expect(result).toBe(name === "forced pair" ? "CRITICAL" : shownStates[state].check)
-    expect(lines[0]).toContain(`next failure ${next_failure.outcome.replace("-", " ")} |`)
+    expect(lines[0]).toContain(
+      name === "no services" ? "no services |" : `next failure ${next_failure.outcome.replace("-", " ")} |`,
+    )
   })
 
   test("doctor passes the next failure only if it is survived", async () => {

@@ -103,7 +103,7 @@ export class ReadmeWalk {
     const { status, output } = await terminal.ended
     expect(status, output).toBe(0)
     expect(output).toContain(shown.join("\n"))
-    expect(output).not.toMatch(/warning/i)
+    expect(output).not.toMatch(/(?<!severity )warning/i)
   }
 
   async #filled(text: string): Promise<string> {

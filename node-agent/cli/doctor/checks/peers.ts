@@ -3,7 +3,7 @@ import { isIPv6 } from "node:net"
 import { datagramBytesMax } from "../../../../protocol/frames/frame.ts"
 import { mtuAdvice } from "../../../status/verdict/advice/advice.ts"
 import { ringKeyProblem } from "../../../status/verdict/links.ts"
-import { type Check, type Finding, fail, faultsOr, unknown, warn, withAgent } from "../check.ts"
+import { type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
 import { iptablesBlocks } from "../firewall/iptables.ts"
 import { nftablesBlocks } from "../firewall/nftables.ts"
 import type { Block, Datagram } from "../firewall/rules.ts"
@@ -101,6 +101,7 @@ async function firewallFindings(machine: Machine): Promise<readonly Finding[]> {
       const fix = `if the agent of ${peer.name} is running, allow UDP ${own.port} to this node and UDP ${other.port} to ${peer.name}, in every firewall on the path`
       return [unknown(silence(measured), fix)]
     }
+    if (node?.config.nodes.length === 1) return [pass(`no other node needs UDP ${ports}`)]
     const fix =
       paths.length === 0
         ? `allow UDP ${ports}, and run this check again when the cluster has a peer`

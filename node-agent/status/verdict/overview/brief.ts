@@ -197,7 +197,9 @@ function runningWords({ verdict, status }: Facts): { readonly text: string; read
   const some = (text: string) => ({ text, isAll: false })
   if (services.length + instances.length === 0)
     return some(
-      verdict.kind === "healthy" ? "the cluster is ready for its first service" : "there are no services yet",
+      verdict.kind === "healthy"
+        ? "the cluster watches its machines, and has no services"
+        : "something needs attention",
     )
   if (unknown.length > 0) return some(`it is not known here whether ${doing(unknown, "run")}`)
   if (running.length < services.length) {

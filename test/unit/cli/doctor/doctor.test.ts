@@ -309,6 +309,12 @@ const cases: readonly Case[] = [
   { id: "firewall", finds: "pass", says: /every peer answers/, more: answered(4, 4) },
   { id: "firewall", finds: "unknown", says: /link 1 to n2: no ping was answered/, more: answered(0, 0) },
   { id: "firewall", finds: "unknown", says: /was not measured/, more: { agent: undefined, node: undefined } },
+  {
+    id: "firewall",
+    finds: "pass",
+    says: /no other node needs/,
+    more: { node: { self, config: { ...config, nodes: [self] } } },
+  },
   { id: "path-mtu", finds: "pass", says: /1200 bytes reach/, more: answered(4, 1) },
   { id: "path-mtu", finds: "fail", says: /4 of 4 small frames, and none of 1200/, more: answered(4, 0) },
   { id: "path-mtu", finds: "unknown", says: /2 of 4 small frames/, more: answered(2, 0) },
@@ -419,7 +425,13 @@ const cases: readonly Case[] = [
     says: /if n1 is lost, no path/,
     status: { outlook: [{ service: "web", threats: [], doubts: [{ loss: "n1", reason: "no path" }] }] },
   },
-  { id: "next-failure", finds: "unknown", says: /^could not tell: no service runs at this site$/ },
+  {
+    id: "next-failure",
+    finds: "unknown",
+    says: /^could not tell: no service runs at this site$/,
+    status: { clones: [{ name: "proxy", instances: [] }] },
+  },
+  { id: "next-failure", finds: "pass", says: /^no services/ },
   {
     id: "next-failure",
     finds: "pass",
