@@ -78,13 +78,6 @@ it("at most six commands lead to a healthy machine that is watched", async () =>
   expect(steps.length).toBeLessThanOrEqual(6)
   await new ReadmeWalk(containers, { TOPIC: `https://${ntfyHost}:8443/topic` }).follow(steps)
   await a1.until("quorumbeat status")
-  console.log(
-    (
-      await a1.run(
-        "quorumbeat status; quorumbeat check; quorumbeat doctor; quorumbeat config check /etc/quorumbeat/cluster.toml; cat /etc/quorumbeat/cluster.toml",
-      )
-    ).output,
-  ) // DEBUG
   expect(await a1.must("quorumbeat status; quorumbeat check")).not.toMatch(/unknown/i)
   expect((await a1.run("quorumbeat doctor")).output).not.toMatch(/UNKNOWN +(firewall|next-failure)/)
 })
