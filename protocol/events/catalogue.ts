@@ -172,8 +172,7 @@ export const catalogue = catalogueOf({
   }),
   "pointer-able": noted("service", "has pointers that the node can set again"),
   "check-failing": opens("warning", "check", "is failing", {
-    advice:
-      "Repair what the check looks at. `quorumbeat status` shows its output, and where its services run.",
+    advice: "Repair what the check looks at. `quorumbeat status` shows its output.",
     manual: "how-to/set-up/add-service.md#health-checks",
     forMs: millis(10_000),
     explainedBy: ["node-down"],
