@@ -183,7 +183,7 @@ export function checkSilence(watch: Watch, configuration: WitnessConfiguration, 
       continue
     }
     sites[site] = { ...known, kind: "silent" }
-    events.push(siteSilent(site, known.at, now))
+    events.push(siteSilent(site, configuration, known.at, now))
   }
   return { watch: { ...watch, sites }, events }
 }
@@ -335,13 +335,20 @@ function noteQuorum(
   }
 }
 
-function siteSilent(site: SiteId, heardAt: WallTime, now: WallTime): PlacedEvent {
+function siteSilent(
+  site: SiteId,
+  configuration: WitnessConfiguration,
+  heardAt: WallTime,
+  now: WallTime,
+): PlacedEvent {
+  const names = configuration.nodes.flatMap((each) => (each.site === site ? (each.name ?? []) : []))
+  const silent = names.length === 0 || names.length > 3 ? "the site" : names.join(" or ")
   return newEvent("site-silent", `${site}:${heardAt}`, {
     subject: site,
     at: now,
     beganAt: heardAt,
     detail:
-      `nothing was heard from the site for ${Math.round((now - heardAt) / 1_000)} s. ` +
+      `nothing was heard from ${silent} for ${Math.round((now - heardAt) / 1_000)} s. ` +
       "To the witness, a power failure and a lost uplink look the same.",
     site,
   })
