@@ -276,6 +276,15 @@ export const namedSeeds: readonly NamedSeed[] = [
     ledger: "replicas",
     why: "[RS17] the simulator's operator edited the only in-sync node out of the file, and accepted no loss",
   },
+  {
+    seed: 1798671840,
+    ledger: "replicas",
+    isAged: true,
+    hasCosts: true,
+    hasChecks: true,
+    hasSlowCopies: true,
+    why: "[W26] the oracle did not know that a start forgets a release far ahead of the site's votes",
+  },
 ]
 
 /** Seeds of `--emergencies`. The slow tests replay all of them. */

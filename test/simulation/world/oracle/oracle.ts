@@ -23,6 +23,7 @@
  * out of scope). Such a machine is not checked until that time has passed.
  */
 
+import { epochStepMax } from "../../../../node-agent/core/quorum/reply-check.ts"
 import { agreedText } from "../../../../node-agent/core/replicated/settings.ts"
 import type { OrderedState } from "../../../../node-agent/core/replicated/state.ts"
 import { compatible, markOf } from "../../../../node-agent/core/ring/marks.ts"
@@ -317,5 +318,9 @@ export class Oracle {
     // A start lowers the numbers that no correct agent stores (SPEC W26.6).
     const maxOf = (name: string) => (name.endsWith("pledgeNumber") ? Number.MAX_SAFE_INTEGER : counterMax)
     seen.durable = new Map([...numbers].filter(([name, value]) => value <= maxOf(name)))
+    // It also forgets a release that is far ahead of the site's votes, which costs a fencing at worst.
+    for (const { ticket, epoch, givenUp = 0, releasedEpoch } of state.tickets)
+      if (releasedEpoch > Math.max(epoch, givenUp) + epochStepMax)
+        seen.durable.delete(`${ticket} releasedEpoch`)
   }
 }
