@@ -60,11 +60,13 @@ describe("as nobody", () => {
 
   const changing = commands
     .flatMap(([, command]) => entriesOf(command))
-    .filter(({ description }) => description.changes)
+    .filter(({ description }) => description.changes && !description.worksWithoutAgent)
     .filter(({ description }) => ["runtime-dir", "state-dir"].some((name) => name in optionsOf(description)))
   const agent = ["--runtime-dir", closed]
   const lines = [
     ...changing.map(lineOf),
+    // Without a witness, these do need the agent.
+    ...["remove", "test"].map((action) => ["alerts", action, "a1", "--config", config, ...agent]),
     ...["status", "history", "ping --all", "dashboard", "key status", "explain web"].map((line) => [
       ...line.split(" "),
       ...agent,
