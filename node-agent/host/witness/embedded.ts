@@ -20,6 +20,7 @@ import { lockFileName, takeLock } from "../files/lock.ts"
 import { replaceFileNow } from "../files/replace.ts"
 import { trustedAuthorities } from "../http/system-authorities.ts"
 import { renewRestoreMark } from "./own/restore-mark.ts"
+import { spaceWarning } from "./own/space.ts"
 import { cronInterval, type KeyPair, type Supervision, supervise } from "./supervisor.ts"
 import { findWorkerd } from "./workerd.ts"
 
@@ -97,7 +98,11 @@ export async function runEmbeddedWitness(
       environment: { SSL_CERT_FILE: inState("authorities.pem") },
       tls: witness.tls,
       configure,
-      cron: () => runCron(cronSocket, warn),
+      cron: () => {
+        const shortage = spaceWarning(witness.stateDirectory)
+        if (shortage !== undefined) warn(shortage)
+        return runCron(cronSocket, warn)
+      },
     },
     supervision,
   )

@@ -54,14 +54,14 @@ export class Authority {
   }
 
   /** For a server that is reached by the name `host`. With -1 `days` it has expired. */
-  issue(host: string, days = 30): ServerCertificate {
+  issue(host: string, days = 30, { extension = "", digest = "sha256" } = {}): ServerCertificate {
     this.#issued += 1
     const own = (ending: string): string => this.#path(`${this.#issued}.${ending}`)
-    writeFileSync(own("extensions"), `subjectAltName=DNS:${host}\n`)
+    writeFileSync(own("extensions"), `subjectAltName=DNS:${host}\n${extension}\n`)
     openssl("req", ...newKey, "-subj", `/CN=${host}`, "-keyout", own("key"), "-out", own("request"))
     const authority = ["-CA", this.file, "-CAkey", this.#path("key"), "-CAcreateserial"]
     const files = ["-in", own("request"), "-extfile", own("extensions"), "-out", own("pem")]
-    openssl("x509", "-req", ...authority, ...files, "-days", String(days))
+    openssl("x509", "-req", ...authority, ...files, `-${digest}`, "-days", String(days))
     return { cert: readFileSync(own("pem"), "utf8"), key: readFileSync(own("key"), "utf8") }
   }
 

@@ -56,7 +56,16 @@ export function readCertificate(files: CertificateFiles): Result<Certificate, st
 
 /** Why a client that knows the certificate's CA would refuse it for `host`. */
 export function faultOf(leaf: X509Certificate, host: string): string | undefined {
-  return dateFaultOf(leaf) ?? nameFaultOf(leaf, host)
+  return dateFaultOf(leaf) ?? useFaultOf(leaf) ?? nameFaultOf(leaf, host)
+}
+
+const serverAuth = "1.3.6.1.5.5.7.3.1"
+
+/** Node calls the extended key usage `keyUsage`. A certificate without it may be used for anything. */
+function useFaultOf({ keyUsage, signatureAlgorithm = "" }: X509Certificate): string | undefined {
+  if (keyUsage?.includes(serverAuth) === false)
+    return "is not for servers (its extended key usage lacks serverAuth)"
+  return /sha1|md5/i.test(signatureAlgorithm) ? `has a weak signature (${signatureAlgorithm})` : undefined
 }
 
 /**

@@ -11,7 +11,7 @@ type Reasons = Readonly<Record<string, Explanation>>
 export function wordOf(text: string): string {
   const word = text.toLowerCase().replaceAll(" ", "-")
   if (/^http-\d{3}$/.test(word)) return "http-status"
-  if (/^network-(e[a-z_]+|hpe_\w+|unknown)$/.test(word)) return "network-error"
+  if (/^network-(e[a-z_]+|[a-z]+_\w+|unknown)$/.test(word)) return "network-error"
   const { code, argument } = partsOf(word)
   return code === "refused" && argument !== "" ? argument : code === "set-back" ? code : word
 }

@@ -237,7 +237,8 @@ export const refusals = {
   },
   unavailable: {
     means: "The witness is temporarily unavailable.",
-    advice: "The agent retries automatically; if it persists, check the status of its platform.",
+    advice:
+      "The agent retries automatically; if it persists, check the status of Cloudflare, or the log and the free disk space of your own witness.",
   },
 } as const satisfies Readonly<Record<string, Explanation>>
 

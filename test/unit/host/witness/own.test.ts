@@ -17,6 +17,7 @@ import {
 } from "../../../../node-agent/host/witness/own/certificate.ts"
 import { createSecrets, filesIn } from "../../../../node-agent/host/witness/own/directory.ts"
 import { CertificateRenewal } from "../../../../node-agent/host/witness/own/renewal.ts"
+import { spaceWarning } from "../../../../node-agent/host/witness/own/space.ts"
 import type { Result } from "../../../../protocol/result.ts"
 import { Authority, type ServerCertificate } from "../../../support/equipment/certificates.ts"
 import { temporaryDirectory } from "../../control/fixtures.ts"
@@ -88,6 +89,11 @@ describe("the certificate", () => {
   })
 })
 
+it("a disk with too little space is named", () => {
+  expect(spaceWarning(import.meta.dirname, 2 ** 60)).toMatch(/only \d+ MiB of space is left/)
+  expect(spaceWarning(import.meta.dirname, 1)).toBeUndefined()
+})
+
 describe("[A16] the operator's certificate", () => {
   function served() {
     const files = filesIn(temporaryDirectory())
@@ -138,6 +144,11 @@ describe("[A16] the operator's certificate", () => {
   it.each<[string, (authority: Authority, first: ServerCertificate) => ServerCertificate]>([
     ["expected a certificate", (_, first) => ({ ...first, cert: "" })],
     ["chain cannot be used", (_, first) => ({ ...first, cert: first.cert + first.cert.slice(0, 200) })],
+    [
+      "is not for servers",
+      (authority) => authority.issue("witness.test", 30, { extension: "extendedKeyUsage=clientAuth" }),
+    ],
+    ["weak signature", (authority) => authority.issue("witness.test", 30, { digest: "sha1" })],
     ["is not the key", (authority, { key }) => ({ ...authority.issue("witness.test"), key })],
     ["expired on", (authority) => authority.issueFor("witness.test", { from: 1e12, to: 1.1e12 })],
     ["not valid before", (authority) => authority.issueFor("witness.test", { from: 4e12, to: 4.1e12 })],
