@@ -5,10 +5,12 @@ import { availableParallelism } from "node:os"
 import { parentPort, Worker } from "node:worker_threads"
 import { runDiskSeed } from "./faults/disk-run.ts"
 import { type RunOptions, type RunResult, runSeed } from "./faults/run.ts"
+import { withDrill } from "./paging/drill.ts"
 
 type Seed = RunOptions & { readonly hasDiskFaults?: boolean }
 
-export const runOne = (seed: Seed): RunResult => (seed.hasDiskFaults ? runDiskSeed(seed) : runSeed(seed))
+export const runOne = (seed: Seed): RunResult =>
+  withDrill(seed.hasDiskFaults ? runDiskSeed(seed) : runSeed(seed), seed)
 
 /** Calls `each` for every result, in the order in which they come. */
 export async function runOnAllProcessors(

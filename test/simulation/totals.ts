@@ -10,6 +10,7 @@ export class Totals {
   #takeovers = 0
   #changes = 0
   #acknowledged = 0
+  #notifications = 0
   #slowest = 0
   #share = 0
   readonly #faults = new Map<string, number>()
@@ -24,6 +25,7 @@ export class Totals {
     this.#takeovers += result.takeovers
     this.#changes += result.changes
     this.#acknowledged += result.acknowledged
+    this.#notifications += result.notifications ?? 0
     this.#slowest = Math.max(this.#slowest, result.recovery)
     this.#share = Math.max(this.#share, result.recovery / result.bound)
     for (const [kind, count] of result.faults) this.#faults.set(kind, (this.#faults.get(kind) ?? 0) + count)
@@ -34,7 +36,7 @@ export class Totals {
     const faults = [...this.#faults.values()].reduce((sum, count) => sum + count, 0)
     return (
       `${this.seeds} seeds, ${(this.#simulated / 3_600_000).toFixed(1)} hours simulated at ${(this.#simulated / wall).toFixed(0)}x, ` +
-      `${this.#steps} steps, ${faults} faults, ${this.#views} views installed, ${this.#takeovers} takeovers seen, ${this.#changes} configurations changed, ${this.#acknowledged} commands acknowledged, ${this.failed} failed`
+      `${this.#steps} steps, ${faults} faults, ${this.#views} views installed, ${this.#takeovers} takeovers seen, ${this.#changes} configurations changed, ${this.#acknowledged} commands acknowledged, ${this.#notifications} notifications delivered, ${this.failed} failed`
     )
   }
 

@@ -1,99 +1,171 @@
 /**
- * A simulated cluster whose posts reach the real alert router, as in the witness's object: each event
- * is processed once, and the latest reports are the evidence about incidents.
+ * A simulated cluster that pages: its agents report their problems, its posts reach the real alert router, and
+ * an oracle compares what the receiver gets with the nodes' verdicts (SPEC A23).
  */
 
+import { createRandom, draw } from "../../node-agent/core/step/random.ts"
+import type { Host } from "../../node-agent/simulation/machine.ts"
+import type { StatusAnswer } from "../../node-agent/status/report/answer.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import { registrationOf } from "../../protocol/configuration/registration.ts"
 import { type WallTime, wallTime } from "../../protocol/units.ts"
-import { expire, newRecord, type Receipt, receive, type WitnessRecord } from "../../worker/cluster/record.ts"
-import { conditionStateOf } from "../../worker/cluster/watch/evidence.ts"
-import { type Evidence, isOutdatedBy } from "../../worker/portable/alerts/evidence.ts"
-import type { Incident, PlacedEvent } from "../../worker/portable/alerts/incident.ts"
-import { type AlertState, advance, nextAdvance, noAlerts } from "../../worker/portable/alerts/router.ts"
-import { parseConfiguration, type WitnessConfiguration } from "../../worker/portable/arbiter/configuration.ts"
-import type { WorldOptions } from "../simulation/world/world.ts"
-import { World } from "../simulation/world/world.ts"
-import { circumstances } from "../unit/worker/alerts/alert-builder.ts"
+import { newRecord } from "../../worker/cluster/record.ts"
+import { type Incident, isMomentary } from "../../worker/portable/alerts/incident.ts"
+import { type AgentSetting, PagingAgent } from "../simulation/paging/agent.ts"
+import { describePage, SimulatedReceiver } from "../simulation/paging/receiver.ts"
+import { PagingWitness } from "../simulation/paging/witness.ts"
+import { PagesOracle } from "../simulation/world/oracle/pages.ts"
+import { answerAt } from "../simulation/world/status.ts"
+import { World, type WorldOptions } from "../simulation/world/world.ts"
+
+export interface WitnessedOptions extends WorldOptions {
+  /** Whether the nodes have alert rules of their own; false by default. */
+  readonly pagesDirectly?: boolean
+  /** False: the agents report events only, as before 0.5.0. */
+  readonly hasReports?: boolean
+}
+
+/** In seconds. A verdict needs a forecast, which costs more than the rest of a simulated second. */
+const judgedEvery = 3
+/** In seconds. A site for which another one sends the keepalives posts only every five minutes. */
+const reportedWithin = 420
+/** In seconds. Longer than a flapping incident must stay away. */
+const clearedWithin = 2_400
 
 export class WitnessedWorld {
   readonly world: World
-  /** `action: title, title`, as sent to the only receiver. */
-  readonly told: string[] = []
-  #record: WitnessRecord
-  readonly #configuration: WitnessConfiguration
-  #alerts: AlertState = noAlerts
-  readonly #circumstances = circumstances()
-  readonly #events = new Map<string, PlacedEvent>()
-  /** Time that passed for the alerts only. */
-  #ahead = 0
+  readonly receiver: SimulatedReceiver
+  readonly witness: PagingWitness
+  readonly oracle: PagesOracle
+  /** The share of the nodes' new events that reach no router. */
+  eventLoss = 0
+  /** By node: faults that its control process adds to the status. */
+  readonly hostFaults = new Map<number, Partial<StatusAnswer>>()
+  readonly #agents = new Map<Host, PagingAgent>()
+  readonly #setting: AgentSetting
+  /** The wall time at the world's beginning, plus the time that passed for the alerts only. */
+  #ahead: number
+  #seconds = 0
 
-  constructor(config: ClusterConfig, options: WorldOptions) {
-    this.world = new World(config, options)
-    const { witness } = this.world
-    const parsed = parseConfiguration(JSON.stringify({ ...registrationOf(config), preferred_nodes: [] }))
-    if (parsed.kind === "error") throw new Error(parsed.error.detail)
-    this.#configuration = parsed.value
-    this.#record = newRecord(witness.state.witness, this.now)
+  constructor(config: ClusterConfig, { pagesDirectly, hasReports = true, ...options }: WitnessedOptions) {
+    const world = new World(config, options)
+    const { witness, uplink, hosts } = world
+    const random = createRandom(Math.imul(options.seed ?? 1, 0x2c1b3c6d))
+    this.world = world
+    this.#ahead = [...hosts.values()][0]?.wallStart ?? 0
+    this.receiver = new SimulatedReceiver(random, (line) => options.trace?.(`${world.now} paging: ${line}`))
+    this.witness = new PagingWitness(config, newRecord(witness.state.witness, this.now), this.receiver)
+    this.oracle = new PagesOracle(world, this.receiver, (id) => ({
+      ...answerAt(world, id),
+      ...this.hostFaults.get(id),
+    }))
+    const lost = new Map<string, boolean>()
+    const isLost: AgentSetting["isLost"] = ({ id }) => {
+      if (!lost.has(id)) lost.set(id, draw(random) < this.eventLoss)
+      return lost.get(id) === true
+    }
+    this.#setting = {
+      world,
+      hostFaults: this.hostFaults,
+      hasReports,
+      isLost,
+      receiver: pagesDirectly ? this.receiver : undefined,
+    }
+    const post = uplink.post.bind(uplink)
+    uplink.post = (host, effect) =>
+      post(host, { ...effect, summary: this.#agentOf(host).postOf(effect.summary) })
     const answer = witness.receive.bind(witness)
     witness.receive = (summary, ...rest) => {
-      this.#take(receive(this.#configuration, this.#record, [summary], this.now))
+      this.witness.receive(summary, this.now)
       answer(summary, ...rest)
     }
   }
 
   get now(): WallTime {
-    return wallTime(1_000_000_000 + Math.round(this.world.now) + this.#ahead)
+    return wallTime(Math.round(this.world.now) + this.#ahead)
   }
 
-  /** Incidents that are not resolved. */
+  /** The witness's incidents that are not resolved. */
   get live(): readonly Incident[] {
-    return [...this.#alerts.incidents.values()].filter(({ phase }) => phase !== "resolved")
+    return this.incidents.filter(({ phase }) => phase !== "resolved")
   }
 
   get incidents(): readonly Incident[] {
-    return [...this.#alerts.incidents.values()]
+    return [...this.witness.alerts.incidents.values()]
+  }
+
+  /** What the receiver got. */
+  get told(): readonly string[] {
+    return this.receiver.received.map(describePage)
+  }
+
+  get violations(): readonly string[] {
+    return [...this.world.violations, ...this.oracle.violations]
   }
 
   run(seconds: number, each: () => void = () => undefined): void {
     for (let second = 0; second < seconds; second += 1) {
       this.world.run(1_000)
-      this.#take(expire(this.#configuration, this.#record, this.now))
+      for (const agent of this.#running) agent.tick()
+      if (this.#hasWitness) this.witness.checkSilence(this.now)
+      this.#page()
+      this.#seconds += 1
+      if (this.#seconds % judgedEvery === 0) this.#judge()
       each()
     }
   }
 
-  /** Advances only the alerts, as if nothing else changed. */
+  /** Advances only the alerts, as if nothing else changed. The world must not run afterwards. */
   wait(seconds: number): void {
-    const end = this.now + seconds * 1_000
-    for (;;) {
-      const next = nextAdvance(this.#alerts)
-      if (next === undefined || next > end) return
-      this.#ahead += Math.max(next - this.now, 1)
-      this.#advance([])
+    const steps = 120
+    for (let step = 0; step < steps; step += 1) {
+      this.#ahead += Math.ceil((seconds * 1_000) / steps)
+      this.#page()
     }
   }
 
-  #take({ record, events }: Omit<Receipt, "outcomes">): void {
-    this.#record = record
-    const fresh = events.filter(({ id }) => !this.#events.has(id))
-    for (const event of fresh) this.#events.set(event.id, event)
-    this.#advance(fresh)
+  /** Ends a run whose faults are repaired. The cluster must become healthy, and each page be resolved. */
+  finish(): void {
+    this.run(15)
+    for (let second = 0; second < reportedWithin && !this.#isCalm; second += 15) this.run(15)
+    this.wait(clearedWithin)
+    this.#judge()
+    this.oracle.requireResolved()
   }
 
-  #advance(events: readonly PlacedEvent[]): void {
-    const around = { ...this.#circumstances, evidence: this.#evidence() }
-    const signals = events.map((event) => ({ event, cluster: around.cluster }))
-    const { state, notifications } = advance(this.#alerts, signals, around, this.now)
-    this.#alerts = state
-    for (const { action, incidents } of notifications)
-      this.told.push(`${action}: ${incidents.map(({ title }) => title).join(", ")}`)
+  /** Whether only timers are left, so that the rest of the wait can skip the cluster. */
+  get #isCalm(): boolean {
+    const ofNodes = this.#running.flatMap(({ pager }) => [...pager.alerts.incidents.values()])
+    const lasts = (incident: Incident) =>
+      incident.phase === "pending" || (incident.phase === "open" && !isMomentary(incident))
+    return this.oracle.troubles.length === 0 && ![...this.live, ...ofNodes].some(lasts)
   }
 
-  #evidence(): Evidence {
-    return {
-      standing: (condition) => conditionStateOf(condition, this.#record.watch, this.#configuration),
-      isOutdated: (event) => isOutdatedBy(event, this.#events.values()),
-    }
+  #judge(): void {
+    const nodesCanPage = this.#setting.receiver !== undefined && this.#running.length > 0
+    this.oracle.look(this.#hasWitness || nodesCanPage, this.witness.configuration.dead_man_ms)
+  }
+
+  #page(): void {
+    for (const agent of this.#running) agent.page(this.now)
+    if (this.#hasWitness) this.witness.page(this.now)
+  }
+
+  get #hasWitness(): boolean {
+    return this.world.config.witness !== undefined && this.world.witness.up
+  }
+
+  get #running(): readonly PagingAgent[] {
+    const hosts = [...this.world.hosts.values()]
+    return hosts
+      .filter(({ node, control, suspendedAt }) => node && control && suspendedAt === undefined)
+      .map((host) => this.#agentOf(host))
+  }
+
+  #agentOf(host: Host): PagingAgent {
+    const known = this.#agents.get(host)
+    if (known !== undefined && !known.hasEnded) return known
+    const agent = new PagingAgent(host, this.#setting, known)
+    this.#agents.set(host, agent)
+    return agent
   }
 }

@@ -77,6 +77,8 @@ export interface RunResult {
   readonly changes: number
   /** Commands acknowledged to operators. */
   readonly acknowledged: number
+  /** Pages and resolutions that the receiver got in the paging drill, if there was one. */
+  readonly notifications?: number
 }
 
 /** Every third fresh seed has a database. */

@@ -60,6 +60,8 @@ export const slow: readonly string[] = [
   "simulation/model-check",
   "simulation/mutations",
   "simulation/orders/orders",
+  "simulation/paging/drills",
+  "simulation/paging/promise",
   "simulation/quorum/cold-start",
   "simulation/quorum/late-votes",
   "simulation/quorum/lost-record",

@@ -1,0 +1,9 @@
+/** Seeds whose paging drill once failed. */
+import { expect, test } from "vitest"
+import { runDrill } from "./drill.ts"
+
+test.each([[9, "service-exposed stayed open without its last event"]])("[A23] seed %i: %s", (seed) => {
+  const { violations, notifications } = runDrill({ seed })
+  expect(violations).toEqual([])
+  expect(notifications).toBeGreaterThan(1)
+})

@@ -1,0 +1,124 @@
+/** The promise of pages from state in chosen cases. `drill.ts` draws others for each seed. */
+import { expect, test } from "vitest"
+import { nodeId } from "../../../protocol/units.ts"
+import { calmVotes } from "../../support/calm.ts"
+import { configOf, type LayoutName } from "../../support/layouts.ts"
+import { type WitnessedOptions, WitnessedWorld } from "../../support/witnessed-world.ts"
+
+function started(layout: LayoutName, options: WitnessedOptions = {}): WitnessedWorld {
+  const config = configOf(layout, { profile: "relaxed", timings: calmVotes })
+  const cluster = new WitnessedWorld(config, { pagesDirectly: true, healthEvery: 2_000, ...options })
+  cluster.receiver.failing = 0.5
+  cluster.world.start()
+  cluster.run(45)
+  expect(cluster.oracle.troubles).toEqual([])
+  return cluster
+}
+
+function expectOnePage(cluster: WitnessedWorld, incident: string): void {
+  cluster.finish()
+  expect(cluster.violations).toEqual([])
+  expect(cluster.told).toEqual([`trigger: ${incident}`, `resolve: ${incident}`])
+}
+
+test.each(["1x2", "2x2"] as const)(
+  "[A23] reports cost a healthy cluster of %s no post and no write",
+  (layout) => {
+    const usageOf = (hasReports: boolean) => {
+      const cluster = started(layout, { hasReports, pagesDirectly: false })
+      // The posts of the start end after about a minute.
+      cluster.run(30)
+      Object.assign(cluster.witness.usage, { posts: 0, writes: 0 })
+      cluster.run(330)
+      expect(cluster.told).toEqual([])
+      return cluster.witness.usage
+    }
+    const without = usageOf(false)
+    const { posts, writes } = usageOf(true)
+    expect(posts).toBeGreaterThan(0)
+    expect(posts).toBeLessThanOrEqual(without.posts)
+    expect(writes).toBeLessThanOrEqual(without.writes)
+  },
+)
+
+test.each([
+  ["1x2", { kind: "node-standby", node: nodeId(1) }],
+  ["1x2", { kind: "maintenance-on", service: undefined }],
+  ["1x3", { kind: "node-standby", node: nodeId(2) }],
+] as const)("[A23] planned work is silent, and gets a reminder after a day: %s, %j", (layout, command) => {
+  const cluster = started(layout)
+  cluster.oracle.isPlanned = true
+  cluster.world.command(1, command)
+  cluster.run(150)
+  cluster.wait(23 * 3_600)
+  expect(cluster.told).toEqual([])
+  cluster.wait(2 * 3_600)
+  expect(cluster.told).toEqual([expect.stringMatching(/^trigger: .*(standby|maintenance)/)])
+  expect(cluster.violations).toEqual([])
+})
+
+test.each([
+  ["a pair", "1x2", 2],
+  ["the standby site", "2x2", 4],
+  ["a cluster without a witness", "1x3", 3],
+] as const)("[A23] a problem that only a member of %s knows is paged once", (_, layout, member) => {
+  const cluster = started(layout)
+  cluster.hostFaults.set(member, { outdated_key: "/etc/quorumbeat/node.key" })
+  cluster.run(140)
+  expect(cluster.oracle.troubles).toEqual([expect.stringContaining(`node ${member} says`)])
+  cluster.hostFaults.clear()
+  expectOnePage(cluster, `restart-blocked node n${member}`)
+})
+
+test.each([
+  ["two sites", "2x2"],
+  ["no witness", "1x3"],
+] as const)(
+  "[A23] %s: a page and its resolution survive lost events and a restart of all agents",
+  (_, layout) => {
+    const cluster = started(layout)
+    const { world } = cluster
+    cluster.eventLoss = 1
+    world.powerOff(3)
+    cluster.run(90)
+    world.kill(...world.hosts.keys())
+    world.start()
+    cluster.finish()
+    expect(cluster.violations).toEqual([])
+    expect(cluster.told.filter((page) => page.includes("n3"))).toEqual([
+      "trigger: node-down node n3",
+      "resolve: node-down node n3",
+    ])
+  },
+)
+
+test("[A23] a cluster that falls silent is paged by the witness", () => {
+  const cluster = started("1x2")
+  cluster.world.powerOff(1, 2)
+  cluster.run(180)
+  expect(cluster.told).toEqual([expect.stringContaining("trigger: site-silent")])
+  cluster.world.start()
+  cluster.finish()
+  expect(cluster.violations).toEqual([])
+})
+
+test.each([
+  ["beginning", 1, "no page"],
+  ["end", 0, "not resolved"],
+])(
+  "[A23] without reports, the oracle fails if the event of a problem's %s is lost",
+  (_, eventLoss, violation) => {
+    const violationsOf = (hasReports: boolean) => {
+      const cluster = started("1x2", { hasReports })
+      cluster.eventLoss = eventLoss
+      cluster.world.fillLeaseDisk(2, true)
+      cluster.run(90)
+      cluster.eventLoss = 1
+      cluster.world.fillLeaseDisk(2, false)
+      cluster.finish()
+      return cluster.violations
+    }
+    expect(violationsOf(false)).toEqual([expect.stringContaining(violation)])
+    expect(violationsOf(true)).toEqual([])
+  },
+)

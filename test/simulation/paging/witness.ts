@@ -1,0 +1,94 @@
+/**
+ * The alerting half of the witness's object: the real record, router and outbox, without their tables. As in
+ * the object, the router runs only for a new event, for evidence against an incident, or at its own deadline.
+ */
+import { asRegistered } from "../../../node-agent/simulation/witness.ts"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import type { WallTime } from "../../../protocol/units.ts"
+import { encodeSummary, parseSummary, type Summary } from "../../../protocol/witness/summaries.ts"
+import { expire, type Receipt, receive, type WitnessRecord } from "../../../worker/cluster/record.ts"
+import { evidenceOf } from "../../../worker/cluster/watch/evidence.ts"
+import { isOutdatedBy } from "../../../worker/portable/alerts/evidence.ts"
+import type { PlacedEvent } from "../../../worker/portable/alerts/incident.ts"
+import { begin, post, settle } from "../../../worker/portable/alerts/outbox/outbox.ts"
+import { type Changed, emptyOutbox, openConversations } from "../../../worker/portable/alerts/outbox/state.ts"
+import { traitsOf } from "../../../worker/portable/alerts/receivers/receiver.ts"
+import { advance, isContradicted, nextAdvance, noAlerts } from "../../../worker/portable/alerts/router.ts"
+import type { WitnessConfiguration } from "../../../worker/portable/arbiter/configuration.ts"
+import { alertFile, type SimulatedReceiver } from "./receiver.ts"
+
+const receivers = new Map(alertFile.receivers.map((receiver) => [receiver.name, traitsOf(receiver)]))
+
+export class PagingWitness {
+  alerts = noAlerts
+  configuration: WitnessConfiguration
+  /** What counts against the quota. A write is a stored record or a run of the router. */
+  readonly usage = { posts: 0, writes: 0 }
+  #record: WitnessRecord
+  #outbox = emptyOutbox
+  readonly #events = new Map<string, PlacedEvent>()
+  readonly #cluster: string
+  readonly #receiver: SimulatedReceiver
+
+  constructor(config: ClusterConfig, record: WitnessRecord, receiver: SimulatedReceiver) {
+    this.configuration = asRegistered(config)
+    this.#cluster = config.name
+    this.#record = record
+    this.#receiver = receiver
+  }
+
+  receive(summary: Summary, now: WallTime): void {
+    const parsed = parseSummary(encodeSummary(summary))
+    if (parsed.kind === "error") throw new Error(`post does not parse: ${JSON.stringify(parsed.error)}`)
+    this.usage.posts += 1
+    this.#take(receive(this.configuration, this.#record, [parsed.value], now), now)
+  }
+
+  checkSilence(now: WallTime): void {
+    const receipt = expire(this.configuration, this.#record, now)
+    if (receipt.storing === "required") this.#take(receipt, now)
+  }
+
+  /** Sends what is due. */
+  page(now: WallTime): void {
+    if ((nextAdvance(this.alerts) ?? Infinity) <= now) this.#route([], now)
+    const open = openConversations(this.alerts.groups.values(), this.#cluster)
+    const begun = begin(this.#outbox, { receivers, open, connections: 1, connectionsForFailing: 1, now }, 1)
+    this.#changeOutbox(begun, now)
+    for (const attempt of begun.attempts) {
+      const { notification } = attempt.queued
+      const traits = receivers.get(notification.receiver)
+      const result = this.#receiver.attempt("witness", notification, now)
+      if (traits !== undefined) this.#changeOutbox(settle(this.#outbox, attempt, traits, result), now)
+    }
+  }
+
+  #changeOutbox({ outbox, events }: Changed, now: WallTime): void {
+    this.#outbox = outbox
+    if (events.length > 0) this.#route(events, now)
+  }
+
+  #take({ record, events, storing, configuration }: Omit<Receipt, "outcomes">, now: WallTime): void {
+    this.configuration = configuration ?? this.configuration
+    this.#record = storing === "required" ? { ...record, storedAt: now } : record
+    if (storing === "required") this.usage.writes += 1
+    this.#route(events, now)
+  }
+
+  #route(events: readonly PlacedEvent[], now: WallTime): void {
+    const cluster = this.#cluster
+    const signals = events.filter(({ id }) => !this.#events.has(id)).map((event) => ({ event, cluster }))
+    for (const { event } of signals) this.#events.set(event.id, event)
+    const evidence = evidenceOf(this.#record.watch, this.configuration, {
+      isEachEventNew: true,
+      isOutdated: (event) => isOutdatedBy(event, this.#events.values()),
+    })
+    const isDue = (nextAdvance(this.alerts) ?? Infinity) <= now
+    if (signals.length === 0 && !isDue && !isContradicted(this.alerts, evidence)) return
+    const context = { cluster, rules: alertFile.rules, silences: [], publicUrl: undefined, evidence }
+    const { state, notifications } = advance(this.alerts, signals, context, now)
+    this.alerts = state
+    this.usage.writes += 1
+    for (const notification of notifications) this.#changeOutbox(post(this.#outbox, notification, now), now)
+  }
+}
