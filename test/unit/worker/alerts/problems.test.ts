@@ -61,6 +61,13 @@ describe("[A23] incidents agree with the list of problems", () => {
     expect(router.incident("machine-fault").phase).toBe("open")
   })
 
+  it.each(["service-exposed"])("a healthy status also ends %s", (kind) => {
+    const router = new Router().take(web(kind))
+    list(router, []).wait(120)
+    list(router, []).wait(31)
+    expect(sent(router)).toEqual([`trigger ${kind}`, `resolve ${kind}`])
+  })
+
   it.each([
     ["alone", [problem(undefined, "web")], ["trigger site-degraded"]],
     ["of a newer agent", [problem("not-invented-yet", "web")], ["trigger site-degraded"]],
