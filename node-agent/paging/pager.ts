@@ -162,10 +162,17 @@ export function observe(
     return withAlerts({ ...pager, seen: taken(pager.seen, old) }, state, ends, now)
   }
   // Skipped without old events, because pending incidents would open here without a notification.
-  const followed = old.length === 0 ? pager.alerts : follow(pager.alerts, old, silent).state
-  const news = [...fresh, ...recoveries(followed, observation)]
-  const { state, notifications } = follow(followed, news, circumstances)
-  return withAlerts({ ...pager, seen: taken(pager.seen, [...old, ...fresh]) }, state, notifications, now)
+  const followed =
+    old.length === 0 ? { state: pager.alerts, notifications: [] } : follow(pager.alerts, old, silent)
+  const ends = followed.notifications.filter((each) => isOwnEnd(pager, each))
+  const news = [...fresh, ...recoveries(followed.state, observation)]
+  const { state, notifications } = follow(followed.state, news, circumstances)
+  return withAlerts(
+    { ...pager, seen: taken(pager.seen, [...old, ...fresh]) },
+    state,
+    [...ends, ...notifications],
+    now,
+  )
 }
 
 /** Switches to new receivers after the rules file has changed, and resolves what is open at the old ones. */

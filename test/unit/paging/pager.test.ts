@@ -144,6 +144,19 @@ it("[A14] a node resolves its page after a power cut", () => {
   expect(restoredPager(stored.slice(0, 100))).toBeUndefined()
 })
 
+it("[A14] a resolution that is due when a new control process reads old events is sent", () => {
+  const before = new Desk()
+  before.witness = "none"
+  before.events = [event("node-down")]
+  before.run(60_000).recoveries = [event("node-up")]
+  const after = new Desk()
+  after.pager = restoredPager(storedPages(before.run(25_000).pager, cluster)) ?? idlePager
+  after.now = wallTime(before.now + 10_000)
+  after.witness = "none"
+  after.events = [event("service-assigned", "web")]
+  expect(after.run(60_000).sent).toEqual([expect.stringMatching(/^ops resolve node a2/)])
+})
+
 describe("[A14] when a node pages", () => {
   it("never while the witness can be reached", () => {
     const desk = new Desk()
