@@ -28,7 +28,17 @@ export function observationOf(
     recoveries: recoveriesIn(status).map((event) => placed(event, places, site)),
     events: place(events),
     unstored: place(status.witness.shedding?.events ?? []),
-    ...(problems && site && { listed: { ...problems, node, site, places } }),
+    ...(problems &&
+      site && {
+        listed: {
+          ...problems,
+          node,
+          incarnation: self.incarnation,
+          site,
+          places,
+          soundLinks: soundLinksIn(status),
+        },
+      }),
   }
 }
 
@@ -42,6 +52,15 @@ function recoveriesIn({ ring, services, sites, witness, node: self }: NodeStatus
     ...well("site-reachable", namesOf(sites.filter(({ state }) => state === "alive"))),
     ...well("witness-reachable", witness.state === "ok" ? [self.name] : []),
   ]
+}
+
+/** Named as in this node's events about them. */
+function soundLinksIn({ node: self, peers }: NodeStatus): readonly string[] {
+  return peers.flatMap(({ name, state, links }) =>
+    links
+      .filter((link) => state === "alive" && link.state === "up")
+      .map(({ link }) => `${self.name}-${name} link ${link}`),
+  )
 }
 
 function namesOf(all: readonly { readonly name: string }[]): readonly string[] {

@@ -58,9 +58,13 @@ export class WitnessedWorld {
       ...answerAt(world, id),
       ...this.hostFaults.get(id),
     }))
+    const suspects = new Set<string>()
     const lost = new Map<string, boolean>()
-    const isLost: AgentSetting["isLost"] = ({ id }) => {
-      if (!lost.has(id)) lost.set(id, draw(random) < this.eventLoss)
+    const isLost: AgentSetting["isLost"] = ({ id, kind, subject }) => {
+      // A suspect link is no problem of the status. Between two members, the witness needs the event of its end.
+      const isNeeded = config.witness !== undefined && kind === "link-up" && suspects.has(subject)
+      if (!lost.has(id)) lost.set(id, draw(random) < this.eventLoss && !isNeeded)
+      if (kind === "link-suspect" && !lost.get(id)) suspects.add(subject)
       return lost.get(id) === true
     }
     this.#setting = {

@@ -2,7 +2,10 @@
 import { expect, test } from "vitest"
 import { runDrill } from "./drill.ts"
 
-test.each([[9, "service-exposed stayed open without its last event"]])("[A23] seed %i: %s", (seed) => {
+test.each([
+  [9, "service-exposed stayed open without its last event"],
+  [64, "a node did not resolve link-suspect without its last event"],
+])("[A23] seed %i: %s", (seed) => {
   const { violations, notifications } = runDrill({ seed })
   expect(violations).toEqual([])
   expect(notifications).toBeGreaterThan(1)

@@ -122,3 +122,16 @@ test.each([
     expect(violationsOf(true)).toEqual([])
   },
 )
+
+test("[A14] a node resolves a page about a condition that no status shows and that a restart has ended", () => {
+  const cluster = started("1x3")
+  const { world } = cluster
+  world.host(3).wallOffset = 80
+  cluster.run(100)
+  expect(cluster.oracle.troubles).toEqual([])
+  cluster.eventLoss = 1
+  world.kill(3)
+  world.host(3).wallOffset = 0
+  world.start(3)
+  expectOnePage(cluster, "clock-out-of-bounds node n3")
+})
