@@ -56,7 +56,9 @@ export function watchProblems(
     const wait = (problem.kind && waitsMs[problem.kind]) ?? usualWaitMs
     const isLasting = wasLasting || isOverdue || (!isStarting && now - since >= wait)
     // The node that raises the problem's event comes first, so that both give one page.
-    const senders = problem.isOwn ? [] : [previous, problem.node, witness.reporter]
+    // A link is the one own problem that two nodes have.
+    const ofOwn = problem.kind === "link-down" ? [problem.node] : []
+    const senders = problem.isOwn ? ofOwn : [previous, problem.node, witness.reporter]
     const pagedBy = senders.find((name) => name !== undefined && members.includes(name)) ?? self.name
     next.set(keyOf(problem), { ...problem, since, isLasting, pagedBy })
   }

@@ -65,7 +65,7 @@ export const networkProblems = {
       ["link-down", "node-down", "site-unreachable"],
       (data, status) =>
         status.ring?.members.includes(data.node)
-          ? { ...theLink(data, status), kind: "link-down" }
+          ? { ...theLink(data, status), node: status.node.name, kind: "link-down" }
           : unheardNode(data, status),
       ofOtherSite,
     ),
@@ -134,7 +134,7 @@ export const networkProblems = {
     paging: pagesOneOf(["link-suspect", "wan-drops-frames"], (data, status) =>
       data.link === "wan"
         ? { kind: "wan-drops-frames", subject: status.cluster, isOwn: true }
-        : { ...theLink(data, status), kind: "link-suspect" },
+        : { ...theLink(data, status), node: status.node.name, kind: "link-suspect" },
     ),
   }),
   "disk-link-fault": entry<Detailed & { link: number; address: string; cause: DiskTrouble["kind"] }>({

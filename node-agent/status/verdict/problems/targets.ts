@@ -21,9 +21,13 @@ export const theSite = ({ site }: OfSite): Place => ({ subject: site })
 export const theService = ({ service, node }: ServiceOnNode): Place => ({ subject: service, node })
 
 /** Each end of a link rates it on its own. Links count from 1. */
+/** Both ends name a link of the ring as its events do, which come from the node with the lower id. */
 export function theLink({ node, link }: OfNode & { link: number | "wan" }, status: NodeStatus): Place {
   const self = status.node.name
-  return { subject: `${self}-${node} ${link === "wan" ? "WAN" : `link ${link}`}`, node: self, isOwn: true }
+  if (link === "wan") return { subject: `${self}-${node} WAN`, node: self, isOwn: true }
+  const isSecond = status.peers.some(({ name, id }) => name === node && id < status.node.id)
+  const ends = isSecond ? `${node}-${self}` : `${self}-${node}`
+  return { subject: `${ends} link ${link}`, node: isSecond ? node : self, isOwn: true }
 }
 
 export function isElsewhere({ peers, node }: NodeStatus, name: string | undefined): boolean {
