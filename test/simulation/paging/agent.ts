@@ -27,7 +27,7 @@ export interface AgentSetting {
   readonly receiver: SimulatedReceiver | undefined
   readonly hostFaults: ReadonlyMap<number, Partial<StatusAnswer>>
   readonly hasReports: boolean
-  readonly isLost: (event: ReportedEvent) => boolean
+  readonly isLost: (event: Pick<ReportedEvent, "id" | "kind" | "subject">) => boolean
 }
 
 const uplinkCheckedEveryMs = 30_000

@@ -5,6 +5,7 @@ import { runDrill } from "./drill.ts"
 test.each([
   [9, "service-exposed stayed open without its last event"],
   [64, "a node did not resolve link-suspect without its last event"],
+  [201, "a site without an uplink was not paged while another site heard it"],
 ])("[A23] seed %i: %s", (seed) => {
   const { violations, notifications } = runDrill({ seed })
   expect(violations).toEqual([])

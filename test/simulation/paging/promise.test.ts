@@ -2,11 +2,13 @@
 import { expect, test } from "vitest"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmVotes } from "../../support/calm.ts"
+import type { Plain } from "../../support/config-builder.ts"
 import { configOf, type LayoutName } from "../../support/layouts.ts"
 import { type WitnessedOptions, WitnessedWorld } from "../../support/witnessed-world.ts"
+import { nodeTable } from "../faults/topology.ts"
 
-function started(layout: LayoutName, options: WitnessedOptions = {}): WitnessedWorld {
-  const config = configOf(layout, { profile: "relaxed", timings: calmVotes })
+function started(layout: LayoutName, options: WitnessedOptions = {}, more: Plain = {}): WitnessedWorld {
+  const config = configOf(layout, { profile: "relaxed", timings: calmVotes, ...more })
   const cluster = new WitnessedWorld(config, { pagesDirectly: true, healthEvery: 2_000, ...options })
   cluster.receiver.failing = 0.5
   cluster.world.start()
@@ -135,3 +137,27 @@ test("[A14] a node resolves a page about a condition that no status shows and th
   world.start(3)
   expectOnePage(cluster, "clock-out-of-bounds node n3")
 })
+
+test.each(["north", "south"])("[A23] the witness pages that %s has lost its uplink", (site) => {
+  const cluster = started("2x1", { pagesDirectly: false })
+  cluster.world.cut(site, "@witness")
+  cluster.run(130)
+  cluster.world.heal()
+  // North runs the service, so it is also the site that can no longer fail over to south.
+  expectOnePage(cluster, "site-degraded site north")
+})
+
+test.each(["reachable", "away"])(
+  "[A25] both ends of a link give one page, with the witness %s",
+  (witness) => {
+    const node = [1, 2].map((id) => nodeTable(id, "north", 2, false))
+    const cluster = started("1x2", {}, { site: [{ name: "north" }], node })
+    cluster.world.witness.up = witness === "reachable"
+    cluster.world.cuts.add("/1")
+    cluster.run(120)
+    expect(cluster.told.filter((page) => page.includes("link"))).toEqual([
+      "trigger: link-down link n1-n2 link 2",
+    ])
+    expect(cluster.live.filter(({ subject }) => subject.includes("n2-n1"))).toEqual([])
+  },
+)

@@ -48,9 +48,31 @@ export function currentLists(watch: Watch, configuration: WitnessConfiguration):
   const names = services.map(([name]) => name).join(", ")
   const impact = names === "" ? "" : `The state of ${names} is unknown.`
   const unknown = { open: [], complete: false, outages: [], impact }
-  return configuredLists(watch, configuration).map((list) =>
+  const lists = configuredLists(watch, configuration).map((list) =>
     watch.sites[list.site]?.kind === "silent" ? { ...list, report: unknown } : list,
   )
+  // A site whose failover depends on the lost uplink lists that threat itself.
+  const isTroubled = lists.some(({ report }) => report.open.some(({ planned }) => !planned))
+  return isTroubled ? lists : lists.map((list) => withLostUplink(list, watch))
+}
+
+/** A site that has just reached the witness tells the other sites within this time. */
+const toldWithinMs = 10_000
+
+/** A site that has lost its uplink cannot say so, and is not silent while another site hears it. */
+function withLostUplink(list: ProblemList, { reports = {} }: Watch): ProblemList {
+  const { site, node, report } = list
+  const [newest] = Object.values(reports).toSorted((a, b) => b.at - a.at)
+  if (node !== undefined || newest === undefined || newest.at < list.at + toldWithinMs) return list
+  if (!newest.hears?.includes(site) || newest.answered?.includes(site) !== false) return list
+  const problem = {
+    subject: site,
+    text: `site ${site} is running, but has no reliable connection to the witness`,
+    fix: "Run `quorumbeat status` on one of its nodes, then check its uplink.",
+    since_ms: newest.at,
+    lasting: true,
+  }
+  return { ...list, report: { ...report, open: [problem, ...report.open] } }
 }
 
 /** The part of a list whose change is worth a write. */
