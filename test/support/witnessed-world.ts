@@ -24,6 +24,7 @@ export interface WitnessedOptions extends WorldOptions {
   readonly hasReports?: boolean
 }
 
+const groupWaitMs = 10_000
 /** In seconds. A verdict needs a forecast, which costs more than the rest of a simulated second. */
 const judgedEvery = 3
 /** In seconds. A site for which another one sends the keepalives posts only every five minutes. */
@@ -146,7 +147,11 @@ export class WitnessedWorld {
 
   #judge(): void {
     const nodesCanPage = this.#setting.receiver !== undefined && this.#running.length > 0
-    this.oracle.look(this.#hasWitness || nodesCanPage, this.witness.configuration.dead_man_ms)
+    this.oracle.look({
+      canPage: this.#hasWitness || nodesCanPage,
+      isSilent: !nodesCanPage && this.#running.every(({ isCutOff }) => isCutOff),
+      silentMs: this.witness.configuration.dead_man_ms + groupWaitMs,
+    })
   }
 
   #page(): void {

@@ -56,6 +56,12 @@ export class PagingAgent {
     return this.#life !== lifeOf(this.#host)
   }
 
+  /** Whether the path to the witness is broken. */
+  get isCutOff(): boolean {
+    const { witness, cuts } = this.#setting.world
+    return !witness.up || [this.#host.id, this.#host.site].some((from) => cuts.has(`${from}>@witness`))
+  }
+
   /** Call once a second. While the real-time process is frozen, its last status grows old. */
   tick(): void {
     const { world, hasReports, isLost, receiver } = this.#setting
@@ -81,9 +87,9 @@ export class PagingAgent {
   /** Stands in for `UplinkWatch`, without which a member that has nothing to post misses a lost witness. */
   #checkUplink(): void {
     const { world } = this.#setting
-    const { id, site, config } = this.#host
+    const { id, config } = this.#host
     if (config.witness === undefined || world.now < this.#uplink.nextAt) return
-    const isCut = !world.witness.up || [id, site].some((from) => world.cuts.has(`${from}>@witness`))
+    const isCut = this.isCutOff
     if (isCut !== this.#uplink.isCut)
       world.event(id, { kind: "uplink-checked", problem: isCut ? "unreachable" : undefined })
     this.#uplink = { isCut, nextAt: world.now + uplinkCheckedEveryMs }

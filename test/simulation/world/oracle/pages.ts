@@ -2,8 +2,8 @@
  * The promise of pages from state (SPEC A23). It reads only the nodes' verdicts and what the receiver got, and
  * knows nothing of problems, reports or incidents.
  *
- * A page is owed once a node has been unhealthy for a minute during which no page was open, or once all agents
- * have been down for the witness's delay. It stays owed even if the cluster recovers.
+ * A page is owed once a node has been unhealthy for a minute during which no page was open, or once the cluster
+ * has been silent for the witness's delay. It stays owed even if the cluster recovers.
  */
 
 import type { StatusAnswer } from "../../../../node-agent/status/report/answer.ts"
@@ -15,6 +15,15 @@ import type { World } from "../world.ts"
 const unhealthyMs = 60_000
 /** For the grace of a node without quorum or the delay of a silent site, `group_wait`, and the retries. */
 const deliveryMs = 75_000
+
+interface Paths {
+  /** The witness or some node can reach the receiver. */
+  readonly canPage: boolean
+  /** No agent can reach the witness or the receiver. */
+  readonly isSilent: boolean
+  /** How long a silence must last to be paged (A2). */
+  readonly silentMs: number
+}
 
 export class PagesOracle {
   readonly violations: string[] = []
@@ -36,20 +45,22 @@ export class PagesOracle {
     this.#receiver = receiver
   }
 
-  /** `canPage`: the witness or some node can reach the receiver. `silentMs`: the witness's delay (A2). */
-  look(canPage: boolean, silentMs: number): void {
+  look({ canPage, isSilent, silentMs }: Paths): void {
     const { now } = this.#world
     const { open, received } = this.#receiver
     const isPaged = [...open.values(), ...received.slice(this.#received)].some(wakesSomebody)
     this.#received = received.length
     const troubles = this.#troubles()
     this.troubles = [...troubles.values()]
-    const unpaged = isPaged || this.isPlanned || !canPage ? [] : [...troubles.keys()]
+    const unpaged = isPaged || this.isPlanned || !canPage ? [] : isSilent ? ["all"] : [...troubles.keys()]
     this.#unpagedSince = new Map(unpaged.map((who) => [who, this.#unpagedSince.get(who) ?? now]))
     if (isPaged || !canPage) this.#owed = undefined
     for (const [who, since] of this.#unpagedSince)
       if (now - since >= (who === "all" ? silentMs : unhealthyMs))
-        this.#owed ??= { why: `since t=${since.toFixed(0)} ${troubles.get(who)}`, since: now }
+        this.#owed ??= {
+          why: `since t=${since.toFixed(0)} ${troubles.get(who) ?? "the cluster is silent"}`,
+          since: now,
+        }
     if (this.#owed !== undefined && now - this.#owed.since > deliveryMs)
       this.#violated(`no page, although ${this.#owed.why}`)
   }
