@@ -92,7 +92,8 @@ export interface Observation {
  * the first page is sent after 25 s.
  */
 export const heldGraceMs = 15_000
-export const graceMs = 60_000
+/** Without quorum. The first page must still be sent within the minute of SPEC A23. */
+export const graceMs = 40_000
 /** In ms. An event reported this long before the witness became unreachable may not have reached it. */
 export const overlapMs = 30_000
 /** Twice the number of events in a status. */

@@ -161,3 +161,12 @@ test.each(["reachable", "away"])(
     expect(cluster.live.filter(({ subject }) => subject.includes("n2-n1"))).toEqual([])
   },
 )
+
+test("[A23] a node that loses its peer and the witness at once pages within a minute", () => {
+  const cluster = started("1x2")
+  cluster.receiver.failing = 0
+  cluster.world.witness.up = false
+  cluster.world.powerOff(1)
+  cluster.run(60)
+  expect(cluster.told).toContain("trigger: voice-lost site north")
+})
