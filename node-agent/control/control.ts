@@ -46,6 +46,7 @@ import { Clones } from "./services/clones.ts"
 import { type RunnersOptions, ServiceRunners } from "./services/runners.ts"
 import { StartFiles } from "./start-files.ts"
 import { StatusBuilder } from "./status/builder.ts"
+import { updateProblems } from "./status/problem-beat.ts"
 import { ProblemReporter } from "./status/problems.ts"
 import { TraceFile } from "./trace-file.ts"
 import { RoutedWitnessClient } from "./witness/routed-client.ts"
@@ -325,7 +326,8 @@ export class Control {
         void this.#openApi()
         if (this.#isConnected) this.#healthPorts.listen()
         this.#ownFile.check()
-        this.#reportProblems()
+        if (updateProblems(this.#problems, this.#api, this.#pages, this.#active.current.config))
+          this.#send({ kind: "event", event: { kind: "problems-changed" } })
         break
       case "log":
         this.#history.log.note(message.line)
@@ -362,18 +364,6 @@ export class Control {
     this.#services.see(status)
     this.#shutdownOrder.see(status)
     this.#pages?.see(status, this.#problems.direct)
-  }
-
-  #reportProblems(): void {
-    const { status } = this.#api
-    if (status === undefined) return
-    const answerOf = () => this.#api.answerTo(status)
-    try {
-      if (this.#problems.tick(answerOf, this.#active.current.config, performance.now(), wallNow()))
-        this.#send({ kind: "event", event: { kind: "problems-changed" } })
-    } catch (cause) {
-      this.#api.failed(reasonOf(cause))
-    }
   }
 
   /** Tried every second, because the socket file may have been removed, or the disk may have been full. */

@@ -122,6 +122,15 @@ export class DirectPages {
     return this.#deliveries.failingOf(this.#file?.receivers ?? [])
   }
 
+  get canPage(): boolean {
+    return (this.#file?.receivers.length ?? 0) > this.failing.length
+  }
+
+  /** Whether the nodes page, and not the witness. */
+  get isPaging(): boolean {
+    return this.#pager.mode === "paging"
+  }
+
   /** Sends a test alert and its resolution, whether or not the witness is reachable. */
   async test(receiver: Receiver, node: string): Promise<readonly TestAttempt[]> {
     const attempts: TestAttempt[] = []

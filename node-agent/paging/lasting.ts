@@ -26,6 +26,7 @@ export const noProblems: ProblemWatch = { problems: [], troubledSince: undefined
 const usualWaitMs = 20_000
 /** No problem waits longer, even if problems keep replacing each other. */
 export const longestWaitMs = 40_000
+const sentWithinMs = 60_000
 const waitsMs: Readonly<Partial<Record<EventKind, number>>> = {
   // Less than `group_wait`, so that the page for the lost node says that quorum went with it.
   "voice-lost": 4_000,
@@ -38,7 +39,11 @@ export function watchProblems(
   before: ProblemWatch,
   shown: readonly OpenProblem[],
   status: NodeStatus,
-  { now, startedAt }: { readonly now: number; readonly startedAt: number },
+  {
+    now,
+    startedAt,
+    unable,
+  }: { readonly now: number; readonly startedAt: number; readonly unable: readonly string[] },
 ): ProblemWatch {
   const { node: self, ring, peers, witness } = status
   const members = ring?.members ?? [self.name]
@@ -59,7 +64,12 @@ export function watchProblems(
     // A link is the one own problem that two nodes have.
     const ofOwn = problem.kind === "link-down" ? [problem.node] : []
     const senders = problem.isOwn ? ofOwn : [previous, problem.node, witness.reporter]
-    const pagedBy = senders.find((name) => name !== undefined && members.includes(name)) ?? self.name
+    const sender = senders.find((name) => name !== undefined && members.includes(name)) ?? self.name
+    // A member that has sent the page resolves it after its return, so no other repeats it meanwhile.
+    const first = previous !== undefined && now - since >= sentWithinMs ? previous : sender
+    const pagedBy = unable.includes(first)
+      ? (members[(members.indexOf(first) + 1) % members.length] ?? first)
+      : first
     next.set(keyOf(problem), { ...problem, since, isLasting, pagedBy })
   }
   // A node's problem is not repaired by the loss of that node, although the status no longer shows it.

@@ -72,6 +72,9 @@ export const clearMs = millis(30_000)
 /** How long an occurrence without an end is shown as an open incident. */
 export const lastsMs = millis(900_000)
 
+/** The `cause` of an event that ends a condition because its subject has left the configuration. */
+export const removal = "removed"
+
 export function opens<const Kind = never>(
   severity: Severity,
   noun: Noun,

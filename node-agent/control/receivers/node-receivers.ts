@@ -1,4 +1,5 @@
 /** The direct receivers of this node: carries out `alerts add`, `remove` and `test`, and reports faults. */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { NodeId } from "../../../protocol/units.ts"
@@ -15,6 +16,7 @@ import type {
   TestAnswer,
   TestAttempt,
 } from "./requests.ts"
+import { Senders } from "./senders.ts"
 import type { ReceiverStore } from "./store.ts"
 
 /** In ms. No question waits longer for a test, because it blocks the sender's other questions. */
@@ -25,6 +27,7 @@ const testKeepTime = 120_000
 export class NodeReceivers {
   readonly #store: ReceiverStore
   readonly exchange: ReceiverExchange
+  readonly senders: Senders
   readonly #node: string
   readonly #pages: DirectPages
   readonly #tests = new Map<string, Promise<readonly TestAttempt[]>>()
@@ -33,6 +36,7 @@ export class NodeReceivers {
     this.#node = node
     this.#pages = pages
     this.#store = options.store
+    this.senders = new Senders(options)
     this.exchange = new ReceiverExchange(options)
   }
 
@@ -76,7 +80,12 @@ export class NodeReceivers {
 
   #list(): ListAnswer {
     const { digest, receivers } = this.#store
-    return { digest, added: receivers.map(({ name }) => name), written: this.#pages.rules.writtenNames }
+    return {
+      digest,
+      added: receivers.map(({ name }) => name),
+      written: this.#pages.rules.writtenNames,
+      can_page: this.#pages.canPage,
+    }
   }
 
   async #add({ settings, isWhole }: ReceiverRequest & { kind: "add" }): Promise<ChangeAnswer> {

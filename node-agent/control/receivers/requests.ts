@@ -39,6 +39,8 @@ export interface ListAnswer {
   readonly added: readonly string[]
   /** Names from the node's own rules file. */
   readonly written: readonly string[]
+  /** It has a receiver whose last notification did not fail. */
+  readonly can_page: boolean
 }
 
 export interface ChangeAnswer {

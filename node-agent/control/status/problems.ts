@@ -45,6 +45,14 @@ export class ProblemReporter {
   /** What the node's own pager needs. Undefined until a status has been judged. */
   direct: DirectProblems | undefined
 
+  /** The members that have no receiver that works. */
+  unableSenders: readonly string[] = []
+
+  /** The members that page the lasting problems while the witness is away. */
+  get senders(): readonly string[] {
+    return this.#watch.problems.flatMap(({ isLasting, pagedBy }) => (isLasting ? pagedBy : []))
+  }
+
   /** Takes every status, and is cheap. `now` is a reading of the monotonic clock. */
   see(status: NodeStatus, now: number): void {
     this.#moves = followMoves(this.#moves, status, now)
@@ -84,7 +92,11 @@ export class ProblemReporter {
     this.#startedAt ??= now
     this.see(status, now)
     const shown = openProblems(answer)
-    this.#watch = watchProblems(this.#watch, shown, status, { now, startedAt: this.#startedAt })
+    this.#watch = watchProblems(this.#watch, shown, status, {
+      now,
+      startedAt: this.#startedAt,
+      unable: this.unableSenders,
+    })
     const { problems } = this.#watch
     const disclosed = shown.length > 0 && config.witness ? openProblems(redactedStatus(answer, config)) : []
     const kept = [...this.#redacted].filter(([key]) => problems.some((each) => keyOf(each) === key))

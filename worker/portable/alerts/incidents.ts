@@ -18,7 +18,7 @@
  */
 
 import { type CatalogueEntry, entryOfKind } from "../../../protocol/events/catalogue.ts"
-import { clearMs } from "../../../protocol/events/entry.ts"
+import { clearMs, removal } from "../../../protocol/events/entry.ts"
 import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
 import { briefHoldMs, isOutage, lastsAt } from "./brief.ts"
 import { beginningOf } from "./course.ts"
@@ -304,6 +304,8 @@ function end(
   const symptom = symptomOf(kind, subjectOf(entryOfKind(kind, "warning"), signal))
   const known = incidents.get(symptom)
   if (known === undefined || known.phase === "resolved" || known.phase === "clearing") return incidents
+  if (signal.event.cause === removal)
+    return new Map(incidents).set(symptom, corrected(known, "removed", { rules, evidence }, now))
   // The end event arrived late, and the condition has recurred since.
   if (isBefore(originOf(signal.event.id), known.reported) || evidence.standing(known) === "lasts")
     return incidents

@@ -40,7 +40,9 @@ export function withProblems(other: Evidence, lists: readonly ProblemList[], pla
     // After a restart, a check that has not passed yet is no proof of a repair.
     const isNamed = ({ subject }: ReportedProblem): boolean => condition.subject === `check ${subject}`
     if (lists.some(({ report }) => report.open.some(isNamed))) return "unknown"
-    return isGone(condition, lists) ? "ended" : found
+    if (isGone(condition, lists)) return "ended"
+    // The list decides about what it has named, also across a restart.
+    return condition.listedBy === undefined ? found : "unknown"
   }
   return { ...other, standing, problems: { open, outages, impact: newest?.report.impact || undefined } }
 }

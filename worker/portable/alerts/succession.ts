@@ -4,6 +4,7 @@
  * new incidents.
  */
 
+import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import { type Group, newGroup } from "./groups.ts"
 import { type Incident, incidentId } from "./incident.ts"
@@ -45,8 +46,14 @@ function quietUntil({ members, route }: Group, toldAt: WallTime, joining: Joinin
   if (isBlackout(incident)) return 0
   const told = Object.keys(members).flatMap((id) => incidents.get(id) ?? [])
   const lasts = told.some((each) => each.phase === "open" && !isBlackout(each))
-  return lasts ? toldAt + timingsOf(route, rules).group_interval : 0
+  if (!lasts) return 0
+  const isDefault = (rules.route[route]?.group_interval ?? rules.group_interval) === undefined
+  const isUnrelated = ["check", "service"].includes(knownEntry(incident.kind)?.noun ?? "")
+  return toldAt + (isDefault && isUnrelated ? unrelatedIntervalMs : timingsOf(route, rules).group_interval)
 }
+
+/** A second check or service usually fails for a reason of its own, and must not wait behind the first. */
+const unrelatedIntervalMs = 30_000
 
 /** Moves the members that a notified group has not sent to the next group, which takes over the key. */
 export function separated(group: Group): readonly Group[] {

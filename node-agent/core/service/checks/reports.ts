@@ -2,7 +2,9 @@
  * Keeps the results of this node's health checks, raises their alerts, and tells the members of the site
  * (SPEC CK3, CK9). The results outlive a control process, so its restart changes nothing.
  */
+
 import { isSameData } from "../../../../protocol/canonical.ts"
+import { removal } from "../../../../protocol/events/entry.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import { runsChecks } from "../../../../protocol/version.ts"
 import type { View } from "../../quorum/state.ts"
@@ -46,7 +48,8 @@ export function followChecks(step: ServiceStep): void {
   const kept = checksOn(node.config, node.self.id)
   for (const [check, { isAlerted }] of node.checks ?? []) {
     if (node.checks === undefined || kept.some(({ name }) => name === check)) continue
-    if (isAlerted) report(step, "check-passing", subjectOf(node, check), "the node no longer runs it")
+    if (isAlerted)
+      report(step, "check-passing", subjectOf(node, check), "the node no longer runs it", { cause: removal })
     node.checks = withoutEntry(node.checks, check)
   }
 }

@@ -87,6 +87,23 @@ describe("[A23] incidents agree with the list of problems", () => {
     expect(sent(router)).toEqual(["trigger check-failing"])
   })
 
+  it("a restart of its node does not make a listed incident flap", () => {
+    const report = { open: [], complete: false, outages: [], impact: "" }
+    const router = list(new Router(), [unable])
+    const lists = [{ site, report, at: router.now, changedAt: router.now }]
+    const evidence = withProblems({ ...noEvidence, standing: () => "restarted" }, lists, places)
+    expect(isContradicted(router.state, evidence)).toBe(false)
+  })
+
+  it("one failing check does not hide the next, and a removal is no repair", () => {
+    const router = new Router()
+    const checks = ["a1/disk", "a1/backup"].map((name) => problem("check-failing", name))
+    list(router, checks.slice(0, 1)).wait(25)
+    expect(list(router, checks).wait(30)).toEqual(["pager trigger: check a1/backup is failing"])
+    router.take(signal("check-passing", "a1/disk", { site, cause: "removed" })).wait(60)
+    expect(router.sent.slice(2).map(({ incidents }) => incidents[0].closure)).toEqual(["removed"])
+  })
+
   it("the next post does not undo an operator's resolution", () => {
     const router = new Router()
     list(router, [unable]).wait(60)
