@@ -285,6 +285,14 @@ export const namedSeeds: readonly NamedSeed[] = [
     hasSlowCopies: true,
     why: "[W26] the oracle did not know that a start forgets a release far ahead of the site's votes",
   },
+  {
+    seed: 17,
+    table: quotaFaults,
+    isAged: true,
+    hasCosts: true,
+    hasSlowCopies: true,
+    why: "[R20] a strained node woke every millisecond for a wait whose end kept receding",
+  },
 ]
 
 /** Seeds of `--emergencies`. The slow tests replay all of them. */
