@@ -190,13 +190,14 @@ export class DirectPages {
       now: startedAt,
       reference,
       rendering,
+      behind: due.behind,
     })
     if (this.#closed) return
     const now = this.#now()
     const result: Result = { outcome, status, startedAt, now, chance: randomInt(2 ** 32) / 2 ** 32 }
     const { pager, ending } = settled(this.#pager, due, result, setting)
     this.#pager = pager
-    this.#deliveries.note(receiver, outcome)
+    if (notification.copy === undefined || ending !== "again") this.#deliveries.note(receiver, outcome)
     this.#logOutcome(notification, ending, outcome?.reason ?? skipReasonOf(receiver, notification.action))
     this.#update()
   }

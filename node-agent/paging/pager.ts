@@ -418,13 +418,15 @@ function handedOver(pager: Pager, cluster: string): Pager {
 
 /**
  * Whether a notification ends an incident that was announced here. The witness cannot end it, because it may
- * use another group and key.
+ * use another group and key. Nor can it finish a mail that only some recipients got from here.
  */
 function isOwnEnd({ announced }: Pager, notification: Notification): boolean {
+  if (notification.copy !== undefined) return true
   return notification.action === "resolve" && announced.has(conversationOf(notification))
 }
 
 function remembered(pager: Pager, notification: Notification): Pager {
+  if (notification.copy !== undefined) return pager
   const key = conversationOf(notification)
   if (notification.action !== "resolve")
     return { ...pager, announced: new Map(pager.announced).set(key, notification) }

@@ -36,7 +36,9 @@ export function storedPages({ alerts, announced, references, outbox }: Pager, cl
   )
   const resolutions = [...outbox.pending].filter(
     ([, { notification }]) =>
-      notification.action === "resolve" && announced.has(conversationOf(notification)),
+      // Nothing would raise the copy of a delivered mail again.
+      notification.copy !== undefined ||
+      (notification.action === "resolve" && announced.has(conversationOf(notification))),
   )
   const conversations = { announced: [...announced], references: [...references] }
   return `${JSON.stringify({ version: 1, incidents, groups, resolutions, ...conversations })}\n`

@@ -257,7 +257,8 @@ export class StoredOutbox {
     const reference = due.isReminder
       ? undefined
       : this.#tables.reference(receiver.name, notification.dedupKey)
-    const { outcome, ...made } = await this.#attempt(notification, receiver, { reference, rendering })
+    const context = { reference, rendering, behind: due.behind }
+    const { outcome, ...made } = await this.#attempt(notification, receiver, context)
     if (outcome === undefined) return this.#drop(due, skipReasonOf(receiver, notification.action))
     const now = readClock()
     const result = { ...made, outcome, now, chance: chance() }

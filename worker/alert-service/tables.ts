@@ -134,11 +134,11 @@ export class AlertTables {
     return row === undefined || row.reference === "" ? undefined : String(row.reference)
   }
 
-  /** The latest notification about a group that was delivered to the receiver. */
+  /** The latest notification about a group that was delivered to the receiver, apart from copies. */
   lastDelivered(receiver: string, dedupKey: string): QueuedNotification | undefined {
     const latest =
       "SELECT * FROM letters WHERE receiver = ? AND dedup_key = ? AND state = 'delivered' " +
-      "ORDER BY +posted_ms DESC LIMIT 1"
+      "AND json_extract(notification, '$.copy') IS NULL ORDER BY +posted_ms DESC LIMIT 1"
     return this.#sql.rows(latest, receiver, dedupKey).map(toNotification)[0]
   }
 

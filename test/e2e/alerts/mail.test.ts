@@ -127,6 +127,19 @@ describe("mail from the witness", () => {
     await lab.report("node-up", "a9")
     expectThread(page, await arrival("RESOLVED", "a9"))
   })
+
+  it("[A3] keeps a copy for a deferred recipient, and reports an unknown one", async () => {
+    await lab.apply(rules().replace('to = ["', 'to = ["full@example.com", "nobody@example.com", "'))
+    await lab.report("node-down", "a8")
+    await arrival("FIRING", "a8")
+    const listed = (what: string) =>
+      expect.poll(async () => JSON.stringify(await lab.ask(what)), { timeout: 30_000 })
+    await listed("incidents").toContain("could not be delivered to nobody@example.com")
+    await lab.restartWitness()
+    await lab.report("node-up", "a8")
+    await arrival("RESOLVED", "a8")
+    await listed("deliveries?state=pending").toContain("waits for an earlier mail to full@example.com")
+  })
 })
 
 describe("mail over a node's connections", () => {
@@ -189,7 +202,7 @@ describe("mail over a node's connections", () => {
     [["nobody"], "endpoint-rejected", 0],
     [["full"], "transient", 0],
     [["nobody", "ops"], "delivered", 1],
-    [["full", "ops"], "transient", 1],
+    [["full", "ops"], "delivered", 1],
   ])("to %j is %s", async (users, kind, mails) => {
     const outcome = await send({ to: users.map((user) => `${user}@example.com`) })
     expect(outcome).toMatchObject({ kind, reason: expect.stringContaining(`refused mail to ${users[0]}@`) })

@@ -144,6 +144,24 @@ it("[A14] a node resolves its page after a power cut", () => {
   expect(restoredPager(stored.slice(0, 100))).toBeUndefined()
 })
 
+it("[A3] a node keeps the copy of a mail over a restart and the witness's return", () => {
+  const copy = { to: "bob@example.com", of: "n", reference: undefined }
+  const missed = [{ id: "n-to2", copy, reason: "451", isFinal: false }]
+  const before = new Desk()
+  before.witness = "away"
+  before.events = [event("witness-unreachable")]
+  before.answer = { kind: "delivered", reason: "250", reference: undefined, missed }
+  for (let second = 0; second < 60 && before.sent.length === 0; second += 1) before.run(1_000)
+  const after = new Desk()
+  after.pager = restoredPager(storedPages(before.pager, cluster)) ?? idlePager
+  after.now = before.now
+  after.recoveries = [event("witness-reachable")]
+  after.answers = { ops: { kind: "transient", reason: "451" } }
+  after.run(900_000).answers = {}
+  expect(after.run(900_000).sent).toContain("ops trigger node a2 cannot reach the witness told")
+  expect(storedPages(after.pager, cluster)).toBe(storedPages(idlePager, cluster))
+})
+
 it("[A14] a resolution that is due when a new control process reads old events is sent", () => {
   const before = new Desk()
   before.witness = "none"

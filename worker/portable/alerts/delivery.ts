@@ -1,6 +1,6 @@
 /**
  * Decides what happens after a delivery attempt: the notification is delivered, retried at a given time, or
- * abandoned. Pure. There are three retry schedules. A page is most useful in the first minutes of an outage.
+ * abandoned. Pure. Each lane has a retry schedule. A page is most useful in the first minutes of an outage.
  * A chat message is useless after a few hours. A webhook consumer that was down over the weekend still needs
  * its notifications on Monday.
  */
@@ -18,7 +18,7 @@ export type Disposition =
   | { readonly kind: "dead"; readonly reason: string }
 
 export interface AttemptMade {
-  readonly lane: Lane
+  readonly lane: keyof typeof schedules
   /** Attempts so far, including this one. */
   readonly attempts: number
   readonly firstAt: WallTime
@@ -47,14 +47,29 @@ const paging: Schedule = {
   timeoutSeconds: 10,
 }
 
-export const schedules: Readonly<Record<Lane, Schedule>> = {
+/** With these first delays, a short outage delays a notification by about its own length. */
+const earlySeconds = [5, 10, 15, 20, 30, 60, 120, 300]
+
+export const schedules: Readonly<Record<Lane | "copy", Schedule>> = {
   paging,
   // A mail takes a dozen round trips, and some servers delay their replies on purpose.
   mail: { ...paging, timeoutSeconds: 20 },
-  chat: { delaysSeconds: [5, 15, 60, 300, 900, 1_800], endSeconds: 6 * hour, timeoutSeconds: 15 },
-  // The example schedule of Standard Webhooks, about 75 h. It recommends a timeout of 15 to 30 s.
+  // For one recipient of a mail. Greylisting usually lasts 1 to 15 min.
+  copy: { delaysSeconds: [15, 45, 60, 60, 120], endSeconds: hour, timeoutSeconds: 20 },
+  chat: { delaysSeconds: [...earlySeconds, 900, 1_800], endSeconds: 6 * hour, timeoutSeconds: 15 },
+  // Ends like the example of Standard Webhooks, about 75 h. It recommends a timeout of 15 to 30 s.
   webhook: {
-    delaysSeconds: [5, 300, 1_800, 2 * hour, 5 * hour, 10 * hour, 14 * hour, 20 * hour, 24 * hour],
+    delaysSeconds: [
+      ...earlySeconds,
+      600,
+      1_800,
+      2 * hour,
+      5 * hour,
+      10 * hour,
+      14 * hour,
+      20 * hour,
+      24 * hour,
+    ],
     endSeconds: 76 * hour,
     timeoutSeconds: 20,
   },

@@ -83,6 +83,25 @@ export interface Notification {
   readonly link: string | undefined
   /** Sent by `quorumbeat alerts test`, which the text mentions. */
   readonly test: boolean
+  readonly copy?: MailCopy
+}
+
+/** Makes a notification the copy of a mail for one recipient (`outbox/copies.ts`). */
+export interface MailCopy {
+  readonly to: string
+  /** The original's id and `RequestContext.reference`, which give the copy the same place in the thread. */
+  readonly of: string
+  readonly reference: string | undefined
+}
+
+/** A recipient who did not get a mail that others got. */
+export interface MissedRecipient {
+  /** The id for the copy. */
+  readonly id: string
+  readonly copy: MailCopy
+  readonly reason: string
+  /** The server refused the address permanently. */
+  readonly isFinal: boolean
 }
 
 export interface HttpRequest {
@@ -107,7 +126,12 @@ export type HttpAnswer =
 /** The outcome of one attempt. `delivery.ts` and `rate-limit.ts` decide what happens next. */
 export type Outcome =
   /** `reference`: the service's own id for the message or incident, needed to update or close it. */
-  | { readonly kind: "delivered"; readonly reason: string; readonly reference: string | undefined }
+  | {
+      readonly kind: "delivered"
+      readonly reason: string
+      readonly reference: string | undefined
+      readonly missed?: readonly MissedRecipient[]
+    }
   | { readonly kind: "throttled"; readonly retryAfterMs: number | undefined; readonly reason: string }
   /** `reference` replaces the service's id, which is no longer valid; `null` if there is no new one. */
   | { readonly kind: "transient"; readonly reason: string; readonly reference?: string | null }
@@ -126,4 +150,6 @@ export interface RequestContext {
   readonly reference: string | undefined
   /** `minimal`: title and link only, because the service rejected a full body. */
   readonly rendering: "full" | "minimal"
+  /** Recipients who must get an earlier mail first. */
+  readonly behind?: readonly string[]
 }

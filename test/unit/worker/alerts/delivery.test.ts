@@ -23,8 +23,8 @@ describe("what follows from an attempt", () => {
 
   it.each([
     ["paging", [2, 5, 10, 20, 40, 60, 120]],
-    ["chat", [5, 15, 60, 300, 900, 1_800, 1_800]],
-    ["webhook", [5, 300, 1_800, 7_200, 18_000, 36_000, 50_400, 72_000, 86_400]],
+    ["chat", [5, 10, 15, 20, 30, 60, 120, 300, 900, 1_800, 1_800]],
+    ["webhook", [5, 10, 15, 20, 30, 60, 120, 300, 600, 1_800, 7_200, 18_000, 36_000, 50_400, 72_000, 86_400]],
   ] as const)("%s: delays follow the lane's schedule, 20 %% either way", (lane, delays) => {
     delays.forEach((delay, index) => {
       const at = (chance: number) => dispose(transient, { ...first, lane, attempts: index + 1, chance })

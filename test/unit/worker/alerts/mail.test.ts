@@ -1,7 +1,12 @@
 /** Mail's settings, and servers that behave as the real one of the end-to-end test cannot. */
 import { describe, expect, it } from "vitest"
+import { wallTime } from "../../../../protocol/units.ts"
 import { type MailRuntime, sendMail } from "../../../../worker/portable/alerts/mail/send.ts"
+import type { Notification } from "../../../../worker/portable/alerts/notification.ts"
+import { type Attempt, begin, post, settle } from "../../../../worker/portable/alerts/outbox/outbox.ts"
+import { type Changed, emptyOutbox } from "../../../../worker/portable/alerts/outbox/state.ts"
 import type { MailReceiver } from "../../../../worker/portable/alerts/receivers/mail.ts"
+import { traitsOf } from "../../../../worker/portable/alerts/receivers/receiver.ts"
 import { parseReceiver } from "../../../../worker/portable/alerts/rules/rules.ts"
 import { mailTarget } from "../../../../worker/portable/alerts/target.ts"
 import { notification, now } from "./notification-builder.ts"
@@ -28,13 +33,14 @@ const usual = {
 interface Variation {
   readonly settings?: Partial<MailReceiver>
   readonly reference?: string | undefined
+  readonly due?: Attempt
   readonly chunkBytes?: number
 }
 
 /** `replies` are by the start of a command. The server can also `hang`, `close` or `reset`. */
 async function attempt(
   replies: Record<string, string>,
-  { settings, reference, chunkBytes = 4_096 }: Variation = {},
+  { settings, reference, due, chunkBytes = 4_096 }: Variation = {},
 ) {
   const heard: string[] = []
   let unsent = "220 ready\r\n"
@@ -61,7 +67,10 @@ async function attempt(
       return {
         read,
         write,
-        startTls: async () => void heard.push("(TLS)"),
+        async startTls() {
+          if ("(TLS)" in replies) throw new Error(replies["(TLS)"])
+          heard.push("(TLS)")
+        },
         close() {
           isOpen = false
         },
@@ -74,10 +83,11 @@ async function attempt(
       }
     },
   }
-  const context = { now, reference, rendering: "full" } as const
-  const outcome = await sendMail(notification(), { ...receiver, ...settings }, context, runtime)
+  const context = { now, reference, rendering: "full", behind: due?.behind ?? [] } as const
+  const what = due?.queued.notification ?? notification()
+  const outcome = await sendMail(what, { ...receiver, ...settings }, context, runtime)
   expect({ isOpen, expire }).toEqual({ isOpen: false, expire: undefined })
-  return { ...outcome, heard, reference: ("reference" in outcome && outcome.reference) || undefined }
+  return { ...outcome, outcome, heard, reference: ("reference" in outcome && outcome.reference) || undefined }
 }
 
 describe("a submission", () => {
@@ -111,6 +121,7 @@ describe("a submission", () => {
     [{ EHLO: "250-more\r\n".repeat(9_000) }, "transient", "too long"],
     [{ STARTTLS: "454 later" }, "transient", "STARTTLS now: 454 later"],
     [{ [login]: `535-${login}\r\n535 sEcReT\u001b is wrong` }, "endpoint-rejected", "535 ... ... is wrong"],
+    [{ "(TLS)": "internal error" }, "transient", "certificate with CA:TRUE"],
     [{ MAIL: "hang" }, "transient", "no answer within 20000 ms"],
     [{ RCPT: "421 shutting down" }, "transient", "the connection now: 421"],
     [{ "Date:": "451 disk full" }, "transient", "451 disk full"],
@@ -119,22 +130,78 @@ describe("a submission", () => {
     expect(await attempt(replies)).toMatchObject({ kind, reason: expect.stringContaining(reason) })
   })
 
-  it("is repeated only for a deferred recipient, and at most three times", async () => {
-    const deferring = { "RCPT TO:<bob": "450 later" }
-    let last = await attempt(deferring)
-    const { kind, heard } = await attempt({}, last)
-    expect(kind).toBe("delivered")
-    expect(heard.filter((line) => line.startsWith("RCPT"))).toEqual(["RCPT TO:<bob@example.com>"])
-    for (let repeat = 0; repeat < 3; repeat += 1) {
-      expect(last.kind).toBe("transient")
-      last = await attempt(deferring, last)
-    }
-    expect(last).toMatchObject({ kind: "delivered", reason: expect.stringContaining("bob@example.com: 450") })
-  })
-
   it("checks its target again", async () => {
     const outcome = await attempt({}, { settings: { url: "smtp://localhost" } })
     expect(outcome).toMatchObject({ heard: [], reason: expect.stringContaining("blocked") })
+  })
+})
+
+describe("[A3] a recipient who is refused while another gets the mail", () => {
+  /** Runs an outbox for two hours. `posts` are by second, and Bob gets `reply` until second `until`. */
+  async function play(reply: string, until: number, posts: Record<number, Partial<Notification>>) {
+    const traits = traitsOf(receiver)
+    const room = { open: new Set<string>(), connections: 5, connectionsForFailing: 4 }
+    const mails: { to: string; second: number; thread: string }[] = []
+    const events: string[] = []
+    const references = new Map<string, string | undefined>()
+    let outbox = emptyOutbox
+    const take = (change: Changed): void => {
+      outbox = change.outbox
+      events.push(...change.events.map(({ kind, detail }) => `${kind}: ${detail}`))
+    }
+    const send = async (due: Attempt, second: number) => {
+      const { dedupKey } = due.queued.notification
+      const reference = references.get(dedupKey)
+      const made = await attempt(second < until ? { "RCPT TO:<bob": reply } : {}, { due, reference })
+      references.set(dedupKey, made.reference ?? reference)
+      const heard = made.heard.join("\n")
+      const thread = /Subject:.*Auto-Submitted/s.exec(heard)?.[0] ?? ""
+      for (const to of second < until ? ["ann"] : ["ann", "bob"])
+        if (heard.includes(`RCPT TO:<${to}`)) mails.push({ to, second, thread })
+      return made.outcome
+    }
+    for (let second = 0; second < 7_200; second += 5) {
+      const at = wallTime(now + second * 1_000)
+      if (second in posts) take(post(outbox, notification(posts[second]), at))
+      const begun = begin(outbox, { ...room, receivers: new Map([["ops", traits]]), now: at }, 1)
+      take(begun)
+      for (const due of begun.attempts) {
+        const outcome = await send(due, second)
+        take(settle(outbox, due, traits, { outcome, status: undefined, startedAt: at, now: at, chance: 0.5 }))
+      }
+    }
+    expect(outbox.pending.size).toBe(0)
+    return {
+      ann: mails.filter(({ to }) => to === "ann"),
+      bob: mails.filter(({ to }) => to === "bob"),
+      events,
+    }
+  }
+
+  it.each([60, 915])("gets the same thread after greylisting, with a resolution at %i s", async (end) => {
+    const { ann, bob, events } = await play("451 greylisted", 910, {
+      0: {},
+      [end]: { id: "n-2", action: "resolve" },
+    })
+    expect(ann.map(({ second }) => second)).toEqual([0, end])
+    expect(bob.map(({ thread }) => thread)).toEqual(ann.map(({ thread }) => thread))
+    expect(bob[0]?.second).toBeLessThan(910 + 120)
+    expect(events).toEqual([])
+  })
+
+  it("does not delay another page", async () => {
+    const { ann, bob } = await play("451 greylisted", 3_000, {
+      0: {},
+      900: { id: "n-2", dedupKey: "plant-7:b" },
+    })
+    expect(ann.map(({ second }) => second)).toEqual([0, 900])
+    expect(bob).toHaveLength(2)
+  })
+
+  it.each(["452 full", "550 unknown"])("is reported if the reply stays %s", async (reply) => {
+    const { ann, events } = await play(`${reply} sEcReT`, 7_200, { 0: {} })
+    expect(ann).toHaveLength(1)
+    expect(events).toEqual([expect.stringMatching(`^delivery-failed.*bob@example.com: ${reply} ...$`)])
   })
 })
 

@@ -69,7 +69,7 @@ class Desk {
   settle(attempt: Attempt, outcome: Outcome): void {
     this.tried.push(attempt.queued.id)
     const made = { outcome, status: undefined, startedAt: this.now, now: this.now, chance: 0.5 }
-    this.take(settle(this.outbox, attempt, traits, made))
+    this.take(settle(this.outbox, attempt, this.surroundings.receivers.get("ops") ?? traits, made))
   }
 
   /** Gives all attempts of this time the same answer. */
@@ -140,6 +140,16 @@ describe("[A8] a receiver that gets nothing for minutes is reported", () => {
     }
   })
 })
+
+it.each([8, 28, 60, 100, 300])(
+  "[A3] a webhook's outage of %i s delays a page by at most twice that",
+  (seconds) => {
+    const desk = new Desk()
+    desk.surroundings = { ...desk.surroundings, receivers: new Map([["ops", traitsOf(receivers.webhook)]]) }
+    desk.post().run(seconds * 1_000, { kind: "transient", reason: "status 503" })
+    expect(desk.run(seconds * 1_000, delivered).stored.get("n-1")?.state).toBe("delivered")
+  },
+)
 
 describe("an address that is gone", () => {
   const gone: Outcome = { kind: "endpoint-rejected", reason: "status 404", gone: true }

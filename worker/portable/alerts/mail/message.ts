@@ -32,7 +32,7 @@ export function composeMail(
 ): ThreadEntry & { readonly content: string } {
   const { action, cluster, dedupKey } = notification
   const idOf = (key: string): string => `<${key.replace(/[^\w-]/g, "_")}@${domainOf(from)}>`
-  const id = idOf(`${cluster}-${notification.id}`)
+  const id = idOf(`${cluster}-${notification.copy?.of ?? notification.id}`)
   const references = [idOf(dedupKey), ...(previous === undefined || previous.id === id ? [] : [previous.id])]
   const line = truncated(headline(notification), subjectMax)
   const tag = /^\[[^\]]*\] /.exec(line)?.[0] ?? ""

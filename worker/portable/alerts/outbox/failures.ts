@@ -101,7 +101,8 @@ function undelivered(outbox: Outbox): ReadonlyMap<string, Undelivered> {
   const found = new Map<string, Undelivered>()
   for (const { attempts, postedAt, reason, notification } of outbox.pending.values()) {
     const { receiver } = notification
-    if (attempts === 0 || found.has(receiver) || isFormer(receiver)) continue
+    if (attempts === 0 || notification.copy !== undefined || found.has(receiver) || isFormer(receiver))
+      continue
     found.set(receiver, { since: Math.max(postedAt, limitOf(outbox, receiver).deliveredAt), reason })
   }
   return found

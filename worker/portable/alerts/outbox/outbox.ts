@@ -18,6 +18,7 @@ import type { Notification, Outcome } from "../notification.ts"
 import { mayAttempt, noteAttempt } from "../rate-limit.ts"
 import type { Traits } from "../receivers/kind.ts"
 import { supersede } from "../supersession.ts"
+import { copiesOf, isCopy, recipientsBehind } from "./copies.ts"
 import { nextReport, reportDelivery, reportFailures } from "./failures.ts"
 import {
   type Changed,
@@ -46,6 +47,8 @@ export interface Attempt {
   readonly queued: QueuedNotification
   /** The service has the notification already, but must get it again. */
   readonly isReminder: boolean
+  /** For `RequestContext.behind`. */
+  readonly behind: readonly string[]
 }
 
 /** The result of an attempt. */
@@ -65,7 +68,7 @@ const attemptsLogged = 20
 export function post(outbox: Outbox, notification: Notification, now: WallTime): Changed {
   const conversation = conversationOf(notification)
   const waiting = [...outbox.pending.values()]
-    .filter((queued) => conversationOf(queued.notification) === conversation)
+    .filter((queued) => !isCopy(queued) && conversationOf(queued.notification) === conversation)
     .map((queued) => ({ ...queued, tried: queued.attempts > 0 || isUnderWay(outbox, queued) }))
   const { dropped, sent } = supersede(notification, waiting)
   const queued: QueuedNotification = {
@@ -116,7 +119,7 @@ export function begin(
     const underWay = new Map(outbox.underWay).set(receiver, { id: attempt.queued.id, from: now })
     outbox = { ...withLimit(outbox, receiver, may.limit), underWay }
     if (attempt.isReminder) outbox = reminding(outbox, attempt.queued, traits, now)
-    attempts.push(attempt)
+    attempts.push({ ...attempt, behind: recipientsBehind(outbox, attempt.queued.notification) })
   }
   return { outbox, changed, events, attempts }
 }
@@ -139,13 +142,15 @@ export function nextBegin(outbox: Outbox, context: SendContext): WallTime | unde
 export function settle(before: Outbox, attempt: Attempt, traits: Traits, made: AttemptResult): Changed {
   const { outcome, now } = made
   const { receiver } = attempt.queued.notification
-  const limit = noteAttempt(limitOf(before, receiver), outcome, made)
+  const known = limitOf(before, receiver)
+  // One recipient's mailbox must not open the breaker for all.
+  const limit =
+    isCopy(attempt.queued) && outcome.kind !== "delivered" ? known : noteAttempt(known, outcome, made)
   const outbox = withLimit(released(before, receiver), receiver, limit)
   const settled = settledBy(outbox, attempt, traits, made)
-  const { state, notification } = settled ?? attempt.queued
-  const kept = withChanges(outbox, settled === undefined ? [] : [settled])
-  const isLost = settled !== undefined && state === "dead" && !isAboutReceivers(notification)
-  const after = { ...kept, events: isLost ? [deliveryFailed(settled, now)] : [] }
+  const missed = outcome.kind === "delivered" ? (outcome.missed ?? []) : []
+  const kept = withChanges(outbox, settled === undefined ? [] : [settled, ...copiesOf(settled, missed, made)])
+  const after = { ...kept, events: lossesAmong(kept.changed, now) }
   if (outcome.kind !== "delivered") return reportFailures(after, now)
   const reminded = settled === undefined ? kept.outbox : reminding(kept.outbox, settled, traits, now)
   return reportDelivery({ ...after, outbox: reminded }, receiver, now)
@@ -168,7 +173,7 @@ export function released(outbox: Outbox, receiver: string): Outbox {
 function settledBy(
   { pending }: Outbox,
   { queued, isReminder }: Attempt,
-  { lane }: Traits,
+  traits: Traits,
   { outcome, status, startedAt, now, chance }: AttemptResult,
 ): QueuedNotification | undefined {
   if (isReminder ? outcome.kind === "delivered" : !pending.has(queued.id)) return undefined
@@ -179,6 +184,7 @@ function settledBy(
     rendering,
   } = isReminder ? { ...queued, attempts: 0, postedAt: startedAt } : queued
   const attempts = previous + 1
+  const lane = isCopy(queued) ? "copy" : traits.lane
   const next = dispose(outcome, { lane, attempts, firstAt: postedAt, rendering, now, chance })
   if (isReminder && next.kind === "dead") return undefined
   const logged = { at: startedAt, ms: now - startedAt, status, reason: outcome.reason }
@@ -213,26 +219,32 @@ function withoutUndeliverable(outbox: Outbox, { receivers, now }: SendContext): 
       : []
   })
   if (given.length === 0) return { outbox, changed: [], events: [] }
-  const lost = given.filter(({ state, notification }) => state === "dead" && !isAboutReceivers(notification))
-  return { ...withChanges(outbox, given), events: lost.map((queued) => deliveryFailed(queued, now)) }
+  return { ...withChanges(outbox, given), events: lossesAmong(given, now) }
 }
 
-function due(outbox: Outbox, context: SendContext): readonly Attempt[] {
+function lossesAmong(changed: readonly QueuedNotification[], now: WallTime): readonly PlacedEvent[] {
+  return changed
+    .filter(({ state, notification }) => state === "dead" && !isAboutReceivers(notification))
+    .map((queued) => deliveryFailed(queued, now))
+}
+
+function due(outbox: Outbox, context: SendContext): readonly Omit<Attempt, "behind">[] {
   const all = [
     ...heads(outbox).map((each) => ({ ...each, isReminder: false })),
     ...remindable(outbox, context).map((each) => ({ ...each, isReminder: true })),
   ]
-  const rank = ({ queued }: Attempt): number => Number(hasFailedLast(outbox, queued.notification.receiver))
+  const rank = ({ queued }: Reminder): number =>
+    isCopy(queued) ? 2 : Number(hasFailedLast(outbox, queued.notification.receiver))
   return all.filter(({ at }) => at <= context.now).toSorted((a, b) => rank(a) - rank(b))
 }
 
-/** The oldest notification of each conversation. Later ones wait, which preserves their order. */
+/** The oldest notification of each conversation, and its oldest copy to each recipient. Later ones wait. */
 function heads(outbox: Outbox): readonly Reminder[] {
   const seen = new Set<string>()
   return [...outbox.pending.values()].flatMap((queued) => {
-    const conversation = conversationOf(queued.notification)
-    if (seen.has(conversation)) return []
-    seen.add(conversation)
+    const queue = `${conversationOf(queued.notification)} ${queued.notification.copy?.to ?? ""}`
+    if (seen.has(queue)) return []
+    seen.add(queue)
     return isUnderWay(outbox, queued) ? [] : [{ queued, at: queued.nextAt }]
   })
 }
@@ -278,11 +290,9 @@ function isAboutReceivers({ incidents }: Notification): boolean {
 }
 
 function deliveryFailed({ id, notification, reason }: QueuedNotification, now: WallTime): PlacedEvent {
-  const { receiver, action, incidents } = notification
-  const detail = `notification "${incidents[0].title}" (${action}) could not be delivered: ${reason}`.slice(
-    0,
-    512,
-  )
+  const { receiver, action, incidents, copy } = notification
+  const failure = `could not be delivered${copy === undefined ? "" : ` to ${copy.to}`}`
+  const detail = `notification "${incidents[0].title}" (${action}) ${failure}: ${reason}`.slice(0, 512)
   // Includes the time, because a notification that is replayed can fail again.
   const event = newEvent("delivery-failed", `${now.toString(36)}:${id}`, {
     subject: receiver,
