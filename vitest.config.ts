@@ -128,6 +128,8 @@ export default defineConfig({
           exclude,
           testTimeout: 120_000,
           hookTimeout: 120_000,
+          // The clusters of `incidents.long.test.ts` mostly wait.
+          maxConcurrency: isLongRun ? 7 : 5,
           ...native,
           ...withAgents,
         },

@@ -8,6 +8,7 @@ import { memory } from "./checks/memory.ts"
 import { noLeftovers } from "./checks/no-leftovers.ts"
 import { oneOwner } from "./checks/one-owner.ts"
 import { orders } from "./checks/orders.ts"
+import { paging } from "./checks/paging.ts"
 import { recovery } from "./checks/recovery.ts"
 import { sharedDisks } from "./checks/shared-disks.ts"
 import { survival } from "./checks/survival.ts"
@@ -70,6 +71,7 @@ export const checks: readonly CheckOf[] = [
   survival,
   honesty,
   recovery,
+  paging,
   noLeftovers,
   sharedDisks,
   failedStops,

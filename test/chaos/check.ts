@@ -12,7 +12,7 @@ export interface Check {
   /** The action has run. The course continues when this returns. */
   readonly after?: (action: Action) => unknown
   /** The last step of a round is over, and its faults are still in effect. */
-  readonly beforeRepair?: () => unknown
+  readonly beforeRepair?: (round: { readonly awaitsPage?: boolean }) => unknown
   /** The faults are over, and the operator has undone all commands. Not called after a hasty round. */
   readonly repaired?: () => unknown
   /** The course is over. */

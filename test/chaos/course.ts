@@ -18,6 +18,8 @@ export interface Round {
   readonly haste?: number
   /** The least time in ms until the next round. */
   readonly lasts?: number
+  /** The faults stay until they are paged. Most rounds are otherwise over before a page is due. */
+  readonly awaitsPage?: boolean
 }
 
 export interface Turn {
@@ -52,7 +54,8 @@ export function drawCourse(seed: number, wishes: Wishes): Course {
     .filter(({ name, fits }) => (wishes.steps?.includes(name) ?? true) && (fits?.(plan) ?? true))
     .flatMap(({ name, weight }) => Array<string>(weight).fill(name))
   const rounds = names.length === 0 ? 0 : wishes.rounds
-  return { ...cluster, rounds: Array.from({ length: rounds }, () => drawRound(random, names)) }
+  const drawn = Array.from({ length: rounds }, () => drawRound(random, names))
+  return { ...cluster, rounds: drawn.map((round, index) => ({ ...round, awaitsPage: index % 2 === 0 })) }
 }
 
 /** Short pauses hit the cluster in the middle of a failover, and long ones outlast its leases. */

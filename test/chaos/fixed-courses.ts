@@ -3,7 +3,7 @@ import type { Course, Round } from "./course.ts"
 
 /** One round for each step. */
 const inTurn = (...steps: readonly string[]): readonly Round[] =>
-  steps.map((step, index) => ({ turns: [{ step, seed: index + 1, pause: 3_000 }] }))
+  steps.map((step, index) => ({ turns: [{ step, seed: index + 1, pause: 3_000 }], awaitsPage: true }))
 
 export const fixedCourses: Readonly<Record<string, Course>> = {
   /** Part of `npm run test:slow`. */
@@ -11,7 +11,7 @@ export const fixedCourses: Readonly<Record<string, Course>> = {
     layout: "pair",
     services: ["address", "command"],
     rounds: [
-      { turns: [{ step: "power", seed: 1, pause: 1_000 }] },
+      { turns: [{ step: "power", seed: 1, pause: 1_000 }], awaitsPage: true },
       { turns: [{ step: "freeze", seed: 1, pause: 3_000 }] },
     ],
   },
@@ -44,6 +44,21 @@ export const fixedCourses: Readonly<Record<string, Course>> = {
     layout: "2x2",
     services: ["address", "command"],
     rounds: inTurn("force", "site-power", "force"),
+  },
+  /** Pages that only a node can send, the restart of their sender, and a cluster that falls silent. */
+  pages: {
+    layout: "pair",
+    services: ["address"],
+    rounds: [
+      ...inTurn("power", "blackout"),
+      {
+        turns: [
+          { step: "witness", seed: 1, pause: 75_000 },
+          { step: "reboot-all", seed: 1, pause: 3_000 },
+        ],
+        awaitsPage: true,
+      },
+    ],
   },
   imported: {
     layout: "pair",

@@ -44,7 +44,8 @@ async function endAll(scene: Scene, all: readonly Check[]): Promise<void> {
   if (failures.length > 0) throw failures[0]
 }
 
-async function runRound(scene: Scene, { turns, haste }: Round, all: readonly Check[]): Promise<void> {
+async function runRound(scene: Scene, round: Round, all: readonly Check[]): Promise<void> {
+  const { turns, haste } = round
   for (const { step, seed, pause } of turns) {
     const chosenAt = now()
     const action = await named(steps, step).choose(scene, createRandom(seed))
@@ -62,7 +63,7 @@ async function runRound(scene: Scene, { turns, haste }: Round, all: readonly Che
     await sleep(pause)
     if (action.endsRound === true) break
   }
-  for (const { beforeRepair } of all) await beforeRepair?.()
+  for (const { beforeRepair } of all) await beforeRepair?.(round)
   scene.say("everything is repaired")
   await scene.pdu.exclusively(() => scene.cluster.heal())
   for (const { undo } of scene.inEffect.toReversed()) await undo?.()

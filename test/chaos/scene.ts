@@ -8,6 +8,7 @@ import type { ServicePlan } from "../support/cluster/cluster-toml.ts"
 import { Lab } from "../support/cluster/lab.ts"
 import { now } from "../support/cluster/waiting.ts"
 import type { Machines } from "../support/machines/machines.ts"
+import { giveNodesTheReceiver } from "../support/receivers/on-nodes.ts"
 import { Clients } from "./clients/clients.ts"
 import { Displays, metricsAddress } from "./displays/displays.ts"
 import { hasPdu, Pdu, withPdu } from "./fencing/pdu.ts"
@@ -86,6 +87,7 @@ export class Scene {
   /** Starts everything. It does not wait for the services. */
   async open(): Promise<void> {
     await this.lab.open()
+    giveNodesTheReceiver(this.cluster)
     await this.nameServers.start(this.cluster)
     if (hasPdu(this.plan)) await this.pdu.start()
     for (const { machine, node } of this.cluster.agents) {

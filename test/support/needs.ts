@@ -66,6 +66,7 @@ const withNamespaces = [
   ...["old-addresses", "gate-podman", "many-addresses", "fast-profile"],
   ...["address-changes", "dashboard", "docs", "failover", "gate", "gate-forwarding", "haproxy", "hosts"],
   "chaos",
+  "incidents",
   "postgresql-backups",
   "copies",
   "disk-faults",
@@ -248,8 +249,9 @@ export const needs: readonly Need[] = [
     ],
   },
   program("dnsmasq", "dnsmasq-base", ["chaos"]),
-  program("nginx", "nginx", [...withContainers, "chaos"]),
+  program("nginx", "nginx", [...withContainers, "chaos", "incidents"]),
   program("curl", "curl", [
+    "incidents",
     "import-draft",
     "like-keepalived",
     ...withContainers,
@@ -282,6 +284,7 @@ export const needs: readonly Need[] = [
     "ways",
   ]),
   program("socat", "socat", [
+    "incidents",
     ...withLiveDemo,
     "witness-path",
     ...databasePages,
@@ -389,6 +392,7 @@ export const needs: readonly Need[] = [
   program("zsh", "zsh", ["completions"]),
   program("fish", "fish", ["completions"]),
   program("systemctl", "systemd", [
+    "incidents",
     "chaos",
     "driver-contract",
     "prechecks",

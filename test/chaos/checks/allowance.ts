@@ -5,3 +5,6 @@
 export const allowance = 10_000
 
 export const seconds = (milliseconds: number): string => `${(milliseconds / 1_000).toFixed(1)} s`
+
+/** Time in ms after which the witness notices that a site has stopped reporting: twice its `dead_man_ms`, and a report. */
+export const silenceNoticedWithin = 210_000

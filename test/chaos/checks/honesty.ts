@@ -5,10 +5,7 @@ import { type CheckOf, Finding } from "../check.ts"
 import { readingOf } from "../displays/displays.ts"
 import type { Reading } from "../displays/reading.ts"
 import { clockTime, type Scene } from "../scene.ts"
-import { allowance, seconds } from "./allowance.ts"
-
-/** Time in ms after which the witness notices that a site has stopped reporting: twice its `dead_man_ms`, and a report. */
-const silenceNoticedWithin = 210_000
+import { allowance, seconds, silenceNoticedWithin } from "./allowance.ts"
 
 export const honesty: CheckOf = (scene) => {
   const { plan, clients, displays, operator } = scene

@@ -1,6 +1,7 @@
 /** The same self-fencing daemon as a resource of three kinds. Clients have the list of all nodes. */
 import { join } from "node:path"
 import type { Keys } from "../../support/cluster/cluster-toml.ts"
+import { bootSystemd } from "../../support/machines/systemd.ts"
 import { atEachNode } from "../clients/way.ts"
 import { controlGroupVariable } from "../control-group.ts"
 import type { Service } from "./service.ts"
@@ -49,24 +50,10 @@ export const ocfDaemon = daemon("ocf", 7102, (parameters) => ({
   },
 }))
 
-/** The real systemd, as a user manager. As process 1 it would change settings of the kernel that all machines share. */
 export const systemdDaemon = daemon("systemd", 7103, (parameters) => ({
   resource: { kind: "systemd", unit: "daemon.service" },
-  boot: `mount -t cgroup2 none /sys/fs/cgroup
-group=/sys/fs/cgroup/\${${controlGroupVariable}:?}/$(hostname)
-mkdir -p $group /run/systemd/system /run/units
-find $group -mindepth 1 -type d -delete
-echo '[Unit]' >/run/units/default.target
-cat >/run/units/daemon.service <<END
-[Unit]
-DefaultDependencies=no
-StartLimitIntervalSec=0
-[Service]
-EnvironmentFile=/run/quorumbeat/systemd.env
-ExecStart=${process.execPath} ${parameters}
-END
-group=$(mktemp -d $group/boot-XXXXXX)
-HOME=/run XDG_RUNTIME_DIR=/run SYSTEMD_UNIT_PATH=/run/units \\
-  sh -c 'echo $$ >$0/cgroup.procs && exec /lib/systemd/systemd --user' $group &
-timeout 25 sh -c 'until systemctl is-active default.target; do sleep 0.1; done'`,
+  boot: bootSystemd(`\${${controlGroupVariable}:?}`, "daemon.service", [
+    "EnvironmentFile=/run/quorumbeat/systemd.env",
+    `ExecStart=${process.execPath} ${parameters}`,
+  ]),
 }))

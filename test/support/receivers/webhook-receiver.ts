@@ -3,6 +3,8 @@ import { createHmac, randomBytes, timingSafeEqual } from "node:crypto"
 import type { IncomingMessage, Server } from "node:http"
 import type { AddressInfo } from "node:net"
 import { http } from "../../../node-agent/host/http/node-http.ts"
+import { now } from "../cluster/waiting.ts"
+import type { Message } from "./pages.ts"
 
 export interface Alert {
   readonly id: string
@@ -22,6 +24,10 @@ export class WebhookReceiver {
   readonly alerts: Alert[] = []
   /** Why the others were refused. */
   readonly refused: string[] = []
+  /** The same as `alerts`, with their whole content. */
+  readonly messages: Message[] = []
+  /** Decides by its id whether a request is answered with 503. */
+  fails: (id: string) => boolean = () => false
   readonly #server: Server
 
   constructor() {
@@ -52,8 +58,10 @@ export class WebhookReceiver {
     }
     const id = String(request.headers["webhook-id"])
     const { type, data } = JSON.parse(body)
-    if (!this.alerts.some((alert) => alert.id === id))
-      this.alerts.push({ id, type, kind: data.kind, subject: data.subject, dedupKey: data.dedup_key })
+    if (this.fails(id)) return 503
+    if (this.alerts.some((alert) => alert.id === id)) return 204
+    this.messages.push({ ...data, type, at: now() })
+    this.alerts.push({ id, type, kind: data.kind, subject: data.subject, dedupKey: data.dedup_key })
     return 204
   }
 
