@@ -9,6 +9,7 @@ import { newEvent } from "../../worker/portable/alerts/new-event.ts"
 import { ofNode, placed } from "../../worker/portable/alerts/places.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 import type { DirectProblems } from "./listing.ts"
+import { leavesWitnessToPeer } from "./lost-witness.ts"
 import type { Observation } from "./pager.ts"
 
 export function observationOf(
@@ -25,6 +26,7 @@ export function observationOf(
   return {
     witness: witnessOf(status),
     hasVoice: rights.voice.held,
+    leavesWitnessToPeer: leavesWitnessToPeer(status),
     recoveries: recoveriesIn(status).map((event) => placed(event, places, site)),
     events: place(events),
     unstored: place(status.witness.shedding?.events ?? []),

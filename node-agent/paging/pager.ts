@@ -49,6 +49,7 @@ import {
   reroute,
 } from "../../worker/portable/alerts/router.ts"
 import { type DirectListing, evidenceOf } from "./listing.ts"
+import { withLaterWitnessPage } from "./lost-witness.ts"
 
 export interface Pager {
   readonly mode: "reachable" | "waiting" | "paging"
@@ -85,6 +86,8 @@ export interface Observation {
   /** Events of any member that the witness has not stored, however old they are (SPEC A21). */
   readonly unstored?: readonly PlacedEvent[]
   readonly listed?: DirectListing
+  /** Another member pages that the witness is unreachable. */
+  readonly leavesWitnessToPeer?: boolean
 }
 
 /**
@@ -122,9 +125,10 @@ export type Setting = Pick<RoutingContext, "rules" | "cluster">
 export function observe(
   before: Pager,
   observation: Observation,
-  { rules, cluster }: Setting,
+  { rules: given, cluster }: Setting,
   now: WallTime,
 ): Pager {
+  const rules = observation.leavesWitnessToPeer ? withLaterWitnessPage(given) : given
   const { mode, awaySince } = modeAfter(before, observation, now)
   const leaves = mode === "reachable" && before.mode !== "reachable"
   const pager: Pager = {

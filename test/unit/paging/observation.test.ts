@@ -89,3 +89,8 @@ function idOf(event: PlacedEvent | undefined): string {
   if (event === undefined) throw new Error("no event")
   return incidentId("lab", event.kind, `service ${event.subject}`, event.cause ?? event.id)
 }
+
+it("[A25] only the representative pages a lost witness at once", () => {
+  const seen = [1, 2].map((self) => observationOf(statusOf("unreachable", [], self), config))
+  expect(seen.map(({ leavesWitnessToPeer }) => leavesWitnessToPeer)).toEqual([false, true])
+})

@@ -74,6 +74,7 @@ class Desk {
   events: readonly PlacedEvent[] = []
   witness: Observation["witness"] = "reachable"
   hasVoice = true
+  leavesWitnessToPeer = false
   recoveries: readonly PlacedEvent[] = []
   answer: Outcome = { kind: "delivered", reason: "status 204", reference: undefined }
   /** By receiver, instead of `answer`. */
@@ -109,8 +110,8 @@ class Desk {
   }
 
   look(): void {
-    const { witness, hasVoice, recoveries, events } = this
-    this.pager = observe(this.pager, { witness, hasVoice, recoveries, events }, this.setting, this.now)
+    const { witness, hasVoice, recoveries, events, leavesWitnessToPeer } = this
+    this.pager = observe(this.pager, { witness, hasVoice, recoveries, events, leavesWitnessToPeer }, this.setting, this.now)
     const next = takeDue(this.pager, this.#file.receivers, this.setting, this.now)
     this.pager = next.pager
     for (const due of next.due) {
@@ -494,4 +495,13 @@ describe("the file", () => {
   ])("%o", (text, result) => {
     expect(readAlertFile(text)).toMatchObject(result)
   })
+})
+
+it("[A25] a member that leaves the lost witness to a peer pages it only after ten minutes", () => {
+  const desk = new Desk()
+  desk.witness = "away"
+  desk.leavesWitnessToPeer = true
+  desk.events = [event("witness-unreachable")]
+  expect(desk.run(590_000).sent).toEqual([])
+  expect(desk.run(60_000).sent).toEqual(["ops trigger node a2 cannot reach the witness told"])
 })
