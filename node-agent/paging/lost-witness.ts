@@ -10,7 +10,8 @@ const secondPageAfterMs = millis(600_000)
 
 /** The ring's representative pages first. The coordinator would not do: a failed uplink changes it. */
 export function leavesWitnessToPeer({ node, ring, witness }: NodeStatus): boolean {
-  return witness.state === "unreachable" && (ring?.representative ?? node.name) !== node.name
+  const isLost = witness.state === "unreachable" || witness.state === "unknown"
+  return isLost && (ring?.representative ?? node.name) !== node.name
 }
 
 /** A `for` in the operator's rules prevails. */

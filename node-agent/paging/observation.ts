@@ -25,6 +25,7 @@ export function observationOf(
     all.map(({ at_ms: at, ...event }) => placed(ofNode({ ...event, at }, node), places, site))
   return {
     witness: witnessOf(status),
+    isWitnessUntried: status.witness.state === "unknown",
     hasVoice: rights.voice.held,
     leavesWitnessToPeer: leavesWitnessToPeer(status),
     recoveries: recoveriesIn(status).map((event) => placed(event, places, site)),

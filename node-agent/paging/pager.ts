@@ -78,6 +78,8 @@ interface PendingEvent {
 /** The part of the node's status that the pager reads. */
 export interface Observation {
   readonly witness: "none" | "reachable" | "away"
+  /** The coordinator has not tried the witness yet. That neither begins nor ends an outage. */
+  readonly isWitnessUntried?: boolean
   readonly hasVoice: boolean
   /** Events that report what works now, such as a member that is up. */
   readonly recoveries: readonly PlacedEvent[]
@@ -348,10 +350,11 @@ function taken(seen: Pager["seen"], events: readonly PlacedEvent[]): Pager["seen
 
 function modeAfter(
   { mode, awaySince }: Pager,
-  { witness, hasVoice }: Observation,
+  { witness, isWitnessUntried, hasVoice }: Observation,
   now: WallTime,
 ): Pick<Pager, "mode" | "awaySince"> {
-  if (witness === "reachable") return { mode: "reachable", awaySince: longAgo }
+  if (witness === "reachable" && (mode === "reachable" || !isWitnessUntried))
+    return { mode: "reachable", awaySince: longAgo }
   if (mode === "paging") return { mode, awaySince }
   const since = mode === "reachable" ? now : awaySince
   const grace = witness === "none" ? 0 : hasVoice ? heldGraceMs : graceMs

@@ -111,7 +111,12 @@ class Desk {
 
   look(): void {
     const { witness, hasVoice, recoveries, events, leavesWitnessToPeer } = this
-    this.pager = observe(this.pager, { witness, hasVoice, recoveries, events, leavesWitnessToPeer }, this.setting, this.now)
+    this.pager = observe(
+      this.pager,
+      { witness, hasVoice, recoveries, events, leavesWitnessToPeer },
+      this.setting,
+      this.now,
+    )
     const next = takeDue(this.pager, this.#file.receivers, this.setting, this.now)
     this.pager = next.pager
     for (const due of next.due) {
@@ -504,4 +509,21 @@ it("[A25] a member that leaves the lost witness to a peer pages it only after te
   desk.events = [event("witness-unreachable")]
   expect(desk.run(590_000).sent).toEqual([])
   expect(desk.run(60_000).sent).toEqual(["ops trigger node a2 cannot reach the witness told"])
+})
+
+it.each([
+  ["away", "paging"],
+  ["reachable", "reachable"],
+] as const)("[A14] a new coordinator that has not tried the witness leaves it %s", (witness, mode) => {
+  const desk = new Desk()
+  desk.witness = witness
+  const { pager, setting, now } = desk.run(heldGraceMs)
+  const seen: Observation = {
+    witness: "reachable",
+    isWitnessUntried: true,
+    hasVoice: true,
+    recoveries: [],
+    events: [],
+  }
+  expect(observe(pager, seen, setting, now).mode).toBe(mode)
 })
