@@ -88,12 +88,19 @@ function covers(other: Incident, incident: Incident, now: WallTime): boolean {
   if (incident.severity === "critical" && other.severity !== "critical" && !isPast(incident)) return false
   const hasJustEnded = other.phase === "clearing" && now < (other.endedAt ?? 0) + endsWithinMs
   if (isIn(coveredBy) && !other.isBrief && (other.phase === "open" || hasJustEnded)) return true
+  if (isRestOfSilence(incident, other)) return true
   if (!isPast(incident) || !(isIn(coveredBy) || isIn(pastCoveredBy))) return false
   // A node that was cut off reports what happened to it when it returns.
   const times = [other.beginnings.at(-1), other.phase === "clearing" ? other.endedAt : undefined]
   return times.some(
     (at) => at !== undefined && Math.abs(at - (incident.beginnings.at(-1) ?? 0)) <= occasionMs,
   )
+}
+
+/** The nodes of a silent site return one by one, so its first post may lack a node that is about to join. */
+function isRestOfSilence({ kind, phase, isBrief, beginnings }: Incident, other: Incident): boolean {
+  if (knownKind(kind) !== "node-down" || knownKind(other.kind) !== "site-silent") return false
+  return isBrief === true && phase === "clearing" && (beginnings.at(-1) ?? 0) <= (other.endedAt ?? 0)
 }
 
 /** A blackout and the nodes that have not returned from it are both news, so they share one notification. */

@@ -193,6 +193,18 @@ describe("[A25] one outage pages a receiver once", () => {
     expect(later.take(a1("node-down")).wait(10)).toEqual(["pager trigger: node a1 is down"])
   })
 
+  it.each([
+    [0, []],
+    [5, ["trigger node-down", "resolve node-down"]],
+  ])("an owner is briefly missing %i s after its site's silence", (delay, expected) => {
+    const router = new Router()
+    router.take(signal("site-silent", site, { site })).wait(100)
+    router.take(signal("site-back", site, { site })).wait(delay)
+    list(router.take(a1("node-down")), [], { outages: [{ kind: "node-down", subject: "a1" }] }).wait(4)
+    router.take(a1("node-up")).wait(600)
+    expect(sent(router).filter((line) => line.endsWith("node-down"))).toEqual(expected)
+  })
+
   it("a lost quorum speaks for the lost node, which is sent if it outlasts it", () => {
     const router = new Router()
     router.take(a1("node-down")).wait(5)
