@@ -9,11 +9,11 @@
 import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
 import { isFlapping } from "./flapping.ts"
 import type { Group } from "./groups.ts"
-import type { Incident, Incidents } from "./incident.ts"
+import type { Incident, Incidents, KindRule } from "./incident.ts"
 import type { Notification } from "./notification.ts"
 
-/** A brief incident is resolved when its condition has not returned for this long. */
-export const briefHoldMs = 120_000
+/** A brief incident is resolved when its condition has not returned for this many ms. */
+export const briefHold = (rule: KindRule | undefined): number => rule?.clearMs ?? 120_000
 const lastingMs = 30_000
 
 /** Whether the incident has interrupted a service, or is about an agent that keeps crashing. */
@@ -25,7 +25,12 @@ export function isOutage(incident: Incident, now: WallTime): boolean {
 }
 
 /** Marks the outages that have ended while their first page was still waiting. */
-export function withBriefOutages(incidents: Incidents, groups: readonly Group[], now: WallTime): Incidents {
+export function withBriefOutages(
+  incidents: Incidents,
+  groups: readonly Group[],
+  rules: Readonly<Record<string, KindRule>>,
+  now: WallTime,
+): Incidents {
   let next = incidents
   for (const [symptom, incident] of incidents) {
     const { id, phase, endedAt, dueAt = now } = incident
@@ -33,7 +38,10 @@ export function withBriefOutages(incidents: Incidents, groups: readonly Group[],
     const own = groups.filter(({ members, escalation }) => escalation === 0 && id in members)
     const wasWaiting = own.every(({ toldAt, from }) => toldAt === undefined && from >= endedAt)
     if (incident.isBrief || !wasWaiting || !isOutage(incident, now)) continue
-    const until = Math.max(dueAt, Math.max(now, ...own.map(({ from }) => from)) + briefHoldMs)
+    const until = Math.max(
+      dueAt,
+      Math.max(now, ...own.map(({ from }) => from)) + briefHold(rules[incident.kind]),
+    )
     const brief: Incident = { ...incident, isBrief: true, dueAt: wallTime(until), recoveredAt: undefined }
     next = new Map(next).set(symptom, brief)
   }

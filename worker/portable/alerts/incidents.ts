@@ -20,7 +20,7 @@
 import { type CatalogueEntry, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { clearMs, removal } from "../../../protocol/events/entry.ts"
 import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
-import { briefHoldMs, isOutage, lastsAt } from "./brief.ts"
+import { briefHold, isOutage, lastsAt } from "./brief.ts"
 import { beginningOf } from "./course.ts"
 import { type ConditionState, type Evidence, isBefore, noEvidence, originOf } from "./evidence.ts"
 import { clearHold, flapWindowMs, recoveryTime, withBeginning } from "./flapping.ts"
@@ -322,7 +322,7 @@ function ended(
   if (known.phase === "pending") return resolved(known, "it ended before its `for` duration had passed", now)
   const entry = entryOfKind(known.kind, "warning")
   const base = rule.clearMs ?? (entry.effect === "opens" ? entry.clearMs : clearMs)
-  const hold = Math.max(clearHold(known.beginnings, base, now), atLeast, known.isBrief ? briefHoldMs : 0)
+  const hold = Math.max(clearHold(known.beginnings, base, now), atLeast, known.isBrief ? briefHold(rule) : 0)
   if (hold === 0) return resolved(known, "it ended", now)
   const text = `ended; will be resolved if it does not recur within ${Math.round(hold / 1_000)} s`
   const recoveredAt = wallTime(now + Math.max(recoveryTime(known.relapses ?? [], base, now), atLeast))

@@ -85,7 +85,7 @@ export function advance(
   for (const event of missingEvents(incidents, evidence))
     incidents = withWan(takeSignal(incidents, { event, cluster }, judgement, now), { event, cluster })
   incidents = withListings(correct(incidents), judgement)
-  incidents = withBriefOutages(incidents, [...state.groups.values()], now)
+  incidents = withBriefOutages(incidents, [...state.groups.values()], judgement.rules, now)
   return settleWithRelapses(state, incidents, { circumstances, judgement }, now)
 }
 

@@ -129,6 +129,12 @@ describe("[A24] an outage that is over before its page", () => {
     expect(router.sent[0]?.incidents[0].isClearing).toBe(true)
   })
 
+  it("is resolved after the `clear` of the operator's rule", () => {
+    const router = new Router(circumstances(`[kind.service-failed]\nclear = "5s"\n${receiverToml("pager")}`))
+    crash(router)
+    expect(sent(router)).toEqual(["trigger service-failed", "resolve service-failed"])
+  })
+
   it("is sent after a long group_wait too", () => {
     const router = new Router(circumstances(`group_wait = "10m"\n${receiverToml("pager")}`))
     crash(router)
