@@ -16,7 +16,7 @@ const clockRate = "how-to/recover/node.md#a-clock-runs-at-a-wrong-rate"
 export const catalogue = catalogueOf({
   // Nodes, sites and links.
   "node-down": opens("critical", "node", "is down", {
-    advice: "Check the machine and its agent (`systemctl status quorumbeat`).",
+    advice: "Check the machine, its network and its agent (`systemctl status quorumbeat`).",
     // Long enough for a server to reboot.
     plannedMs: millis(600_000),
   }),

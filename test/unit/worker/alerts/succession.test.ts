@@ -95,7 +95,7 @@ describe("[A9] the text of a notification", () => {
     const router = new Router(circumstances(rules)).take(down("a1"), down("a2"), down("a3"))
     router.wait(20)
     expect(lastText(router)).toContain("node a1 is down (+2 more)")
-    const advice = "What to do: Check the machine and its agent (`systemctl status quorumbeat`)."
+    const advice = "What to do: Check the machine, its network and its agent (`systemctl status quorumbeat`)."
     const text = `[FIRING] critical grid/north/a3: node a3 is down\n${advice}\n2 other problems have ended`
     router.take(up("a1"), up("a2")).wait(600)
     expect([router.sent.at(-1)?.action, lastText(router)]).toEqual(["trigger", text])
