@@ -4,7 +4,7 @@
  */
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import type { WallTime } from "../../../protocol/units.ts"
+import type { NodeId, WallTime } from "../../../protocol/units.ts"
 import {
   ownPart,
   type ProblemReport,
@@ -40,6 +40,8 @@ export class ProblemReporter {
   /** By problem: its sentences without what programs have printed. */
   #redacted = new Map<string, OpenProblem>()
   #forWitness = nothingKnown
+  /** The members in the status that was judged last. */
+  #members: readonly NodeId[] = []
   /** The report in the last post. The core repeats a post that fails, and each post has the newest report. */
   #posted: ProblemReport | undefined
   /** What the node's own pager needs. Undefined until a status has been judged. */
@@ -81,7 +83,11 @@ export class ProblemReporter {
 
   /** Adds the report to a post. Only the coordinator's posts have a view, and speak for the site. */
   attachTo(summary: Summary): Summary {
-    const report = summary.view === undefined ? ownPart(this.#forWitness) : this.#forWitness
+    const { view } = summary
+    // The post about a lost node is ahead of the status, in which the services still run on that node.
+    const isStale = this.#members.some((member) => !view?.members.includes(member))
+    const ofSite = isStale ? { ...this.#forWitness, impact: "" } : this.#forWitness
+    const report = view === undefined ? ownPart(this.#forWitness) : ofSite
     // The witness stores nothing from a node that does not know it yet.
     this.#posted = summary.challenge === "" ? nothingKnown : report
     return withProblemReport(summary, report)
@@ -90,6 +96,7 @@ export class ProblemReporter {
   #judge(answer: StatusAnswer, config: ClusterConfig, now: number, wall: WallTime): void {
     const { status } = answer
     this.#startedAt ??= now
+    this.#members = config.nodes.filter(({ name }) => status.ring?.members.includes(name)).map(({ id }) => id)
     this.see(status, now)
     const shown = openProblems(answer)
     this.#watch = watchProblems(this.#watch, shown, status, {

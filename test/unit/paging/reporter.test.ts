@@ -1,0 +1,22 @@
+import { expect, it } from "vitest"
+import { ProblemReporter } from "../../../node-agent/control/status/problems.ts"
+import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
+import { statusOf } from "../../../node-agent/status/report/status.ts"
+import { nodeId, wallTime } from "../../../protocol/units.ts"
+import { configOf } from "../../support/layouts.ts"
+import { summaryOf } from "../control/fixtures.ts"
+import { at, nodeInView } from "../core/node-builder.ts"
+
+it("[A23] a post that reports a lost node does not say where the services ran before", () => {
+  const node = nodeInView(configOf("2x2"), [1, 2])
+  const host = { gate: { kind: "none" }, sockets: [], realtime: [], clock: { rights: "raw" } }
+  const answer = { status: statusOf(node, at(1200)), age_ms: 0, host } as unknown as StatusAnswer
+  const reporter = new ProblemReporter()
+  reporter.tick(() => answer, node.config, 0, wallTime(0))
+  const impactWith = (...members: readonly number[]) => {
+    const view = node.view && { ring: node.view.ring, members: members.map((id) => nodeId(id)) }
+    return reporter.attachTo({ ...summaryOf(1), view }).problems?.impact
+  }
+  expect(impactWith(1, 2)).toMatch(/\w/)
+  expect(impactWith(1)).toBe("")
+})
