@@ -16,6 +16,8 @@ import type { Inability } from "../../core/step/obstacle.ts"
 import type { StatusAnswer } from "../../status/report/answer.ts"
 
 const withheld = "details on the node"
+/** The name of the program or unit is a value of the configuration. */
+const noProgram = `a program or unit is missing or cannot be run; ${withheld}`
 
 /** The detail of any other event about a service or check is a report. */
 const eventsWithSentence: readonly EventKind[] = [
@@ -62,9 +64,12 @@ export function redactedStatus(answer: StatusAnswer, config: ClusterConfig): Sta
     if (path === ".status.checks" && "name" in value && sendsOutput(config, value.name)) return value
     if ("detail" in value && "cause" in value && ownCauses.some((cause) => cause === value.cause))
       return value
-    return Object.fromEntries(
+    const fields = Object.fromEntries(
       Object.entries(value).map(([key, each]) => [key, redacted(each, `${path}.${key}`)]),
     )
+    return fields.cause === "no-program" && fields.detail === withheld
+      ? { ...fields, detail: noProgram }
+      : fields
   }
   return redacted(answer, "") as StatusAnswer
 }

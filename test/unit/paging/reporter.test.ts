@@ -1,5 +1,6 @@
 import { expect, it } from "vitest"
 import { ProblemReporter } from "../../../node-agent/control/status/problems.ts"
+import { redactedStatus } from "../../../node-agent/control/witness/redaction.ts"
 import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId, wallTime } from "../../../protocol/units.ts"
@@ -19,4 +20,12 @@ it("[A23] a post that reports a lost node does not say where the services ran be
   }
   expect(impactWith(1, 2)).toMatch(/\w/)
   expect(impactWith(1)).toBe("")
+})
+
+it("[W27] the witness learns that a unit is missing, but not its name", () => {
+  const unable = [{ node: "n2", cause: "no-program", detail: "systemd cannot start payroll.service: masked" }]
+  const answer = { status: { services: [{ unable }] } } as unknown as StatusAnswer
+  expect(redactedStatus(answer, configOf("2x2")).status.services[0]?.unable?.[0]?.detail).toBe(
+    "a program or unit is missing or cannot be run; details on the node",
+  )
 })

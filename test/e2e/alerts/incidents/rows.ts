@@ -157,7 +157,7 @@ export const rows: readonly Row[] = [
       await sleep(lasting / 2)
     },
     repair: ({ standby }) => moveUnit(standby, "/run", "/run/units"),
-    page: { happened: /STANDBY.*web\.service/, impact: /web runs on OWNER/, remedy: /STANDBY|unit/ },
+    page: { happened: /STANDBY.*unit is missing/, impact: /web runs on OWNER/, remedy: /Install or repair/ },
   },
   {
     title: "the owner loses power",
