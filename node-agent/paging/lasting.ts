@@ -82,6 +82,10 @@ export function watchProblems(
       absent.some(({ name }) => name === problem.node)
     )
       next.set(key, problem)
+  // A node forgets its failed uplink now and then, to try again as coordinator. That is no repair.
+  if (witness.uplink === "unknown" && witness.state !== "ok" && witness.state !== "none")
+    for (const [key, problem] of known)
+      if (!next.has(key) && problem.isOwn && problem.kind === "witness-unreachable") next.set(key, problem)
   return { problems: [...next.values()], troubledSince }
 }
 

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest"
 import { ProblemReporter } from "../../../node-agent/control/status/problems.ts"
 import { redactedStatus } from "../../../node-agent/control/witness/redaction.ts"
+import { noProblems, watchProblems } from "../../../node-agent/paging/lasting.ts"
 import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId, wallTime } from "../../../protocol/units.ts"
@@ -28,4 +29,16 @@ it("[W27] the witness learns that a unit is missing, but not its name", () => {
   expect(redactedStatus(answer, configOf("2x2")).status.services[0]?.unable?.[0]?.detail).toBe(
     "a program or unit is missing or cannot be run; details on the node",
   )
+})
+
+it.each([
+  ["unknown", 1],
+  ["ok", 0],
+] as const)("[A23] an uplink that was lost and is now %s leaves %i problems", (uplink, count) => {
+  const seen = statusOf(nodeInView(configOf("2x2"), [1, 2]), at(1200))
+  const status = { ...seen, witness: { ...seen.witness, state: "unreachable" as const, uplink } }
+  const kind = "witness-unreachable"
+  const lost = { code: kind, kind, subject: "n1", text: "", isOwn: true } as const
+  const before = watchProblems(noProblems, [lost], status, { now: 0, startedAt: 0 })
+  expect(watchProblems(before, [], status, { now: 1, startedAt: 0 }).problems).toHaveLength(count)
 })

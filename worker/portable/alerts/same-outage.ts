@@ -20,8 +20,10 @@ const coveredBy: Kinds = {
   "service-failed": ["service-down"],
   "service-lapsed": ["service-down", "voice-lost"],
   "service-unable": ["service-down", "service-failed"],
+  "witness-unreachable": ["voice-lost"],
   // The status may show only the consequence of what these events report.
   "site-degraded": [
+    "voice-lost",
     "service-failed",
     "service-stop-failed",
     "service-lapsed",

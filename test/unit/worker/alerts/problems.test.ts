@@ -211,6 +211,13 @@ describe("[A25] one outage pages a receiver once", () => {
     expect(sent(router).filter((line) => line.endsWith("node-down"))).toEqual(expected)
   })
 
+  it("a lost quorum speaks for the warnings that come with it", () => {
+    const router = new Router()
+    router.take(signal("site-degraded", site, { site }), a1("witness-unreachable")).wait(3)
+    router.take(signal("voice-lost", site, { site })).wait(600)
+    expect(sent(router)).toEqual(["trigger voice-lost"])
+  })
+
   it("a lost quorum speaks for the lost node, which is sent if it outlasts it", () => {
     const router = new Router()
     router.take(a1("node-down")).wait(5)
