@@ -19,7 +19,7 @@
 
 import { type CatalogueEntry, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { clearMs, removal } from "../../../protocol/events/entry.ts"
-import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
+import { earliest, millis, type WallTime, wallTime } from "../../../protocol/units.ts"
 import { briefHold, isOutage, lastsAt } from "./brief.ts"
 import { beginningOf } from "./course.ts"
 import { type ConditionState, type Evidence, isBefore, noEvidence, originOf } from "./evidence.ts"
@@ -256,7 +256,11 @@ function beginCondition(
   { evidence, rules }: IncidentContext,
   now: WallTime,
 ): Incidents {
-  const after = begin(before, entry, signal, rules[signal.event.kind] ?? {}, now)
+  const { kind, at } = signal.event
+  const rule = rules[kind] ?? {}
+  const isReconnecting = evidence.isEachEventNew && kind === "witness-unreachable" && now - at >= lateMs
+  const forMs = rule.forMs ?? (isReconnecting ? reconnectedWithinMs : undefined)
+  const after = begin(before, entry, signal, { ...rule, forMs }, now)
   const symptom = symptomOf(signal.event.kind, subjectOf(entry, signal))
   const was = before.get(symptom)
   const is = after.get(symptom)
@@ -278,6 +282,8 @@ function beginCondition(
 
 /** A report that is this late has waited for the witness. */
 const lateMs = 5_000
+/** When the witness is back, the members of a site find that out one by one, within this time (SPEC W17). */
+const reconnectedWithinMs = millis(35_000)
 /** Longer than any sensible `group_wait`. */
 const missedOutageMs = 300_000
 

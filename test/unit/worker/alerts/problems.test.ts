@@ -211,6 +211,19 @@ describe("[A25] one outage pages a receiver once", () => {
     expect(sent(router).filter((line) => line.endsWith("node-down"))).toEqual(expected)
   })
 
+  it.each([
+    [30, 0],
+    [50, 2],
+  ])("a member that reaches the witness %i s after its coordinator causes %i messages", (delay, count) => {
+    const router = new Router()
+    router.circumstances = { ...router.circumstances, evidence: { ...noEvidence, isEachEventNew: true } }
+    const queued = signal("witness-unreachable", "a1", { site, node: "a1", at: router.now })
+    router.wait(60)
+    router.take(queued).wait(delay)
+    router.take(a1("witness-reachable")).wait(60)
+    expect(sent(router)).toHaveLength(count)
+  })
+
   it("a lost quorum speaks for the warnings that come with it", () => {
     const router = new Router()
     router.take(signal("site-degraded", site, { site }), a1("witness-unreachable")).wait(3)
