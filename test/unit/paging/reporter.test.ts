@@ -39,6 +39,6 @@ it.each([
   const status = { ...seen, witness: { ...seen.witness, state: "unreachable" as const, uplink } }
   const kind = "witness-unreachable"
   const lost = { code: kind, kind, subject: "n1", text: "", isOwn: true } as const
-  const before = watchProblems(noProblems, [lost], status, { now: 0, startedAt: 0 })
-  expect(watchProblems(before, [], status, { now: 1, startedAt: 0 }).problems).toHaveLength(count)
+  const before = watchProblems(noProblems, [lost], status, { now: 0, startedAt: 0, unable: [] })
+  expect(watchProblems(before, [], status, { now: 1, startedAt: 0, unable: [] }).problems).toHaveLength(count)
 })

@@ -217,7 +217,7 @@ describe("[A25] one outage pages a receiver once", () => {
   ])("a member that reaches the witness %i s after its coordinator causes %i messages", (delay, count) => {
     const router = new Router()
     router.circumstances = { ...router.circumstances, evidence: { ...noEvidence, isEachEventNew: true } }
-    const queued = signal("witness-unreachable", "a1", { site, node: "a1", at: router.now })
+    const queued = a1("witness-unreachable")
     router.wait(60)
     router.take(queued).wait(delay)
     router.take(a1("witness-reachable")).wait(60)
