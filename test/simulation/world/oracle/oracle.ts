@@ -317,10 +317,10 @@ export class Oracle {
     if (fell !== undefined) this.#violated(now, "D1", `node ${host.id}: ${fell} then ${numbers.get(fell[0])}`)
     // A start lowers the numbers that no correct agent stores (SPEC W26.6).
     const maxOf = (name: string) => (name.endsWith("pledgeNumber") ? Number.MAX_SAFE_INTEGER : counterMax)
-    seen.durable = new Map([...numbers].filter(([name, value]) => value <= maxOf(name)))
+    const kept = new Map([...numbers].filter(([name, value]) => value <= maxOf(name)))
     // It also forgets a release that is far ahead of the site's votes, which costs a fencing at worst.
     for (const { ticket, epoch, givenUp = 0, releasedEpoch } of state.tickets)
-      if (releasedEpoch > Math.max(epoch, givenUp) + epochStepMax)
-        seen.durable.delete(`${ticket} releasedEpoch`)
+      if (releasedEpoch > Math.max(epoch, givenUp) + epochStepMax) kept.delete(`${ticket} releasedEpoch`)
+    seen.durable = kept
   }
 }
