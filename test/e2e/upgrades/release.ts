@@ -7,14 +7,15 @@ import { afterAll } from "vitest"
 
 const root = resolve(import.meta.dirname, "../../..")
 
-export type Release = "0.1.0" | "0.2.0" | "0.3.0"
+export type Release = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0"
 
 /** Unpacks it for the current test file and returns the path of `quorumbeat.js`. */
 export function useRelease(version: Release): string {
   const directory = mkdtempSync(join(tmpdir(), `quorumbeat-${version}-`))
   afterAll(() => rmSync(directory, { recursive: true, force: true }))
   execFileSync("tar", ["xzf", join(root, "test/fixtures", version, "program.tar.gz"), "-C", directory])
-  traceWithoutSettings(join(directory, version === "0.1.0" ? "agent.js" : "realtime.js"))
+  if (version < "0.4.0")
+    traceWithoutSettings(join(directory, version === "0.1.0" ? "agent.js" : "realtime.js"))
   // workerd and koffi are installed packages, which the program looks for from where it is.
   symlinkSync(join(root, "node_modules"), join(directory, "node_modules"))
   return join(directory, "quorumbeat.js")
