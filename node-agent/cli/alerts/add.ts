@@ -48,7 +48,10 @@ export const add = action({
     "command on a node, because the nodes get the secrets only from each other.",
   words: ["KIND", "URL-OR-KEY", "[SETTING]..."],
   options: {
-    name: { value: "NAME", about: "name of the receiver (default: its kind); replaces one with this name" },
+    name: {
+      value: "NAME",
+      about: "replaces the receiver with this name (default: a new name, unless the destination is known)",
+    },
     ...senderOptions,
   },
   examples: [

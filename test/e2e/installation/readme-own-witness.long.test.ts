@@ -130,7 +130,9 @@ it("[A30] a replacement gets the receiver, and its running nginx is no split bra
 it("[H25] a typo in the unit's options is paged before the next start", async () => {
   const before = await a2.must("cat /etc/default/quorumbeat")
   a2.write("/etc/default/quorumbeat", `${before}QUORUMBEAT_OPTIONS="--metrcs 10.0.0.2"\n`)
-  await received(/"restart-blocked".*--metrcs/)
+  await received(/"restart-blocked".*\/etc\/default\/quorumbeat.*correct QUORUMBEAT_OPTIONS/)
+  // What the file contains stays on the node.
+  await a2.must("quorumbeat status | grep -e --metrcs")
   a2.write("/etc/default/quorumbeat", `${before}QUORUMBEAT_OPTIONS="--metrics 10.0.0.2"\n`)
   await healthy()
   a2.write("/etc/default/quorumbeat", before)

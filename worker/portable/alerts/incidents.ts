@@ -309,9 +309,10 @@ function end(
 ): Incidents {
   const symptom = symptomOf(kind, subjectOf(entryOfKind(kind, "warning"), signal))
   const known = incidents.get(symptom)
-  if (known === undefined || known.phase === "resolved" || known.phase === "clearing") return incidents
+  if (known === undefined || known.phase === "resolved") return incidents
   if (signal.event.cause === removal)
     return new Map(incidents).set(symptom, corrected(known, "removed", { rules, evidence }, now))
+  if (known.phase === "clearing") return incidents
   // The end event arrived late, and the condition has recurred since.
   if (isBefore(originOf(signal.event.id), known.reported) || evidence.standing(known) === "lasts")
     return incidents

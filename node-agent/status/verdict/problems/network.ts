@@ -37,7 +37,7 @@ export const networkProblems = {
       // A node that this agent has never heard from may be missing its files.
       const joining = wasHeard
         ? ""
-        : remedy` If its join was interrupted, repeat ${command("quorumbeat invite")} and join.`
+        : remedy` If it is a new node whose join was interrupted, repeat ${command("quorumbeat invite")} and join.`
       const start = remedy`Start ${node} and its agent (${command("systemctl start quorumbeat")}).${joining}`
       const outside = remedy`It was heard a moment ago, but is not in the ring. If this lasts, run ${command("quorumbeat doctor")} here and on ${node}.`
       return state === "down" ? start : outside

@@ -104,6 +104,15 @@ describe("[A23] incidents agree with the list of problems", () => {
     expect(router.sent.slice(2).map(({ incidents }) => incidents[0].closure)).toEqual(["removed"])
   })
 
+  it("a removal is no repair if the list is ahead of the event either", () => {
+    const router = new Router()
+    list(router, [problem("check-failing", "a1/disk")]).wait(25)
+    list(router, [])
+      .take(signal("check-passing", "a1/disk", { site, cause: "removed" }))
+      .wait(60)
+    expect(router.sent.at(-1)?.incidents[0].closure).toBe("removed")
+  })
+
   it("the next post does not undo an operator's resolution", () => {
     const router = new Router()
     list(router, [unable]).wait(60)
