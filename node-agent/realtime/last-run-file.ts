@@ -17,6 +17,8 @@ const finishTimeout = 5_000
 export class LastRunFile {
   readonly #path: string
   #text: string | undefined
+  /** The file says that this run has crashed. */
+  #saysCrashed = false
   #writes: Promise<void> = Promise.resolve()
 
   constructor(directory: string) {
@@ -39,20 +41,21 @@ export class LastRunFile {
     const text = `${JSON.stringify({ format: 1, incarnation, ...run })}\n`
     if (text === this.#text) return
     this.#text = text
-    this.#writes = this.#writes.then(() => this.#replace(text))
+    this.#writes = this.#writes.then(() => this.#replace(text, run))
   }
 
   async finish(): Promise<void> {
     await Promise.race([this.#writes, sleep(finishTimeout, undefined, { ref: false })])
   }
 
-  async #replace(text: string): Promise<void> {
+  async #replace(text: string, { hasCrashed }: LastRun): Promise<void> {
     try {
       await replaceFile(this.#path, text, { mode: 0o600, survives: "replacement" })
+      this.#saysCrashed = hasCrashed
     } catch {
       this.#text = undefined
       // The old content could turn a clean stop into a crash. The writer of `state.json` reports the disk.
-      await rm(this.#path, { force: true }).catch(() => undefined)
+      if (this.#saysCrashed && !hasCrashed) await rm(this.#path, { force: true }).catch(() => undefined)
     }
   }
 }
