@@ -24,9 +24,9 @@ power_off() {
 }
 say() { echo "VM $(cut -d' ' -f1 /proc/uptime) $*"; }
 watchdog() { cat "/sys/class/watchdog/watchdog0/$1"; }
-await() { # FILE: until it is there, 60 s at most
+await() { # FILE: until it is there, 150 s at most
   tries=0
-  while [ ! -e "$1" ] && [ $tries -lt 120 ]; do
+  while [ ! -e "$1" ] && [ $tries -lt 300 ]; do
     sleep 0.5
     tries=$((tries + 1))
   done

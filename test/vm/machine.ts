@@ -39,9 +39,15 @@ export async function runMachine(image: Image, scenario: Scenario): Promise<Outc
 
 async function observed(image: Image, scenario: Scenario, socket: string): Promise<Outcome> {
   const from = performance.now()
-  const child = spawn("qemu-system-x86_64", parametersOf(image, scenario, socket), {
-    stdio: ["ignore", "pipe", "inherit"],
-  })
+  // The guest's timers run in real time, so other tests must not starve the emulator.
+  const niceness = process.getuid?.() === 0 ? "-5" : "0"
+  const child = spawn(
+    "nice",
+    ["-n", niceness, "qemu-system-x86_64", ...parametersOf(image, scenario, socket)],
+    {
+      stdio: ["ignore", "pipe", "inherit"],
+    },
+  )
   const seconds = () => (scenario.hasOwnTime ? usedSeconds(child.pid) : (performance.now() - from) / 1000)
   const ended = new Promise<void>((resolve) => child.on("close", () => resolve()))
   const lines: string[] = []
