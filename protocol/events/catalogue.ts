@@ -143,7 +143,7 @@ export const catalogue = catalogueOf({
   }),
   "service-cleared": ends(["service-failed", "service-stop-failed"], "service", "was cleaned up"),
   "service-down": opens("critical", "service", "is down: no node can run it", {
-    advice: seeStatus,
+    advice: `${seeStatus} If the service has failed, fix the cause, then run \`quorumbeat service cleanup SERVICE\`.`,
     // A service that moves between nodes is placed again within a moment.
     forMs: millis(5_000),
   }),

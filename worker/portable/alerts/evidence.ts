@@ -26,6 +26,7 @@ export interface Condition {
   readonly beginnings: readonly WallTime[]
   readonly reported?: Origin | undefined
   readonly listedBy?: string | undefined
+  readonly phase?: string
 }
 
 /** A problem that some status shows (`problems.ts`). */

@@ -36,7 +36,10 @@ export function withProblems(other: Evidence, lists: readonly ProblemList[], pla
   const standing = (condition: Condition): ConditionState => {
     const found = other.standing(condition)
     if (found !== "unknown" && found !== "restarted") return found
-    if (open.has(`${condition.kind} ${condition.subject}`)) return "unknown"
+    const listed = open.get(`${condition.kind} ${condition.subject}`)
+    // Unrelated problems share this incident, so a new one must not complete the wait of an earlier one.
+    const isWaiting = condition.kind === "site-degraded" && condition.phase === "pending"
+    if (listed !== undefined) return isWaiting && !listed.isLasting ? "ended" : "unknown"
     // After a restart, a check that has not passed yet is no proof of a repair.
     const isNamed = ({ subject }: ReportedProblem): boolean => condition.subject === `check ${subject}`
     if (lists.some(({ report }) => report.open.some(isNamed))) return "unknown"
@@ -74,7 +77,10 @@ function openIn(
   const named = all.filter(({ problem, list }) => hasIncident(problem, list))
   for (const { problem, list } of named) add(problem, list)
   // The others usually follow from a named problem. If there is none, they must page by themselves.
-  const isExplained = named.some(({ problem }) => problem.lasting && !problem.planned)
+  // A node that is away for planned work counts too, because it pages if it stays away.
+  const isExplained = named.some(
+    ({ problem }) => problem.kind === "node-down" || (problem.lasting && !problem.planned),
+  )
   for (const { problem, list } of all)
     if (!problem.planned && !named.some((each) => each.problem === problem))
       add(

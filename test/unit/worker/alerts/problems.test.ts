@@ -72,6 +72,11 @@ describe("[A23] incidents agree with the list of problems", () => {
     ["alone", [problem(undefined, "web")], ["trigger site-degraded"]],
     ["of a newer agent", [problem("not-invented-yet", "web")], ["trigger site-degraded"]],
     ["beside its cause", [problem(undefined, "web"), unable], ["trigger service-unable"]],
+    [
+      "beside a node that is being patched",
+      [problem(undefined, "web"), problem("node-down", "a2", { planned: true, lasting: false })],
+      [],
+    ],
     ["planned", [problem(undefined, "web", { planned: true })], []],
     ["new", [problem(undefined, "web", { lasting: false })], []],
   ])("a problem without an incident of its own: %s", (_, open, expected) => {
@@ -111,6 +116,13 @@ describe("[A23] incidents agree with the list of problems", () => {
       .take(signal("check-passing", "a1/disk", { site, cause: "removed" }))
       .wait(60)
     expect(router.sent.at(-1)?.incidents[0].closure).toBe("removed")
+  })
+
+  it("a new problem does not complete the wait of an earlier one", () => {
+    const router = new Router()
+    list(router, [problem(undefined, "web")]).wait(5)
+    list(router, [problem(undefined, "db", { lasting: false })]).wait(60)
+    expect(sent(router)).toEqual([])
   })
 
   it("the next post does not undo an operator's resolution", () => {
