@@ -86,6 +86,15 @@ export function watchProblems(
   if (witness.uplink === "unknown" && witness.state !== "ok" && witness.state !== "none")
     for (const [key, problem] of known)
       if (!next.has(key) && problem.isOwn && problem.kind === "witness-unreachable") next.set(key, problem)
+  // The same holds for another member, whose problem would otherwise begin again every 30 s.
+  const untried = peers.filter(({ uplink }) => uplink === "unknown" && witness.state !== "none")
+  for (const [key, problem] of known)
+    if (
+      !next.has(key) &&
+      problem.kind === "witness-unreachable" &&
+      untried.some(({ name }) => name === problem.node)
+    )
+      next.set(key, problem)
   return { problems: [...next.values()], troubledSince }
 }
 
