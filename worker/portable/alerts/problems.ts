@@ -40,6 +40,8 @@ export function withProblems(other: Evidence, lists: readonly ProblemList[], pla
     // Unrelated problems share this incident, so a new one must not complete the wait of an earlier one.
     const isWaiting = condition.kind === "site-degraded" && condition.phase === "pending"
     if (listed !== undefined) return isWaiting && !listed.isLasting ? "ended" : "unknown"
+    // During each retry, a service that is down is listed as failed instead.
+    if (condition.kind === "service-down" && open.has(`service-failed ${condition.subject}`)) return "unknown"
     // After a restart, a check that has not passed yet is no proof of a repair.
     const isNamed = ({ subject }: ReportedProblem): boolean => condition.subject === `check ${subject}`
     if (lists.some(({ report }) => report.open.some(isNamed))) return "unknown"

@@ -125,6 +125,16 @@ describe("[A23] incidents agree with the list of problems", () => {
     expect(sent(router)).toEqual([])
   })
 
+  it("the retries of a service that is down do not delay its resolution", () => {
+    const router = new Router()
+    for (let retry = 0; retry < 4; retry += 1) {
+      list(router.take(web("service-down")), [problem("service-down", "web")]).wait(20)
+      list(router, [problem("service-failed", "web", { lasting: false })]).wait(1)
+    }
+    list(router, []).wait(31)
+    expect(sent(router)).toEqual(["trigger service-down", "resolve service-down"])
+  })
+
   it("the next post does not undo an operator's resolution", () => {
     const router = new Router()
     list(router, [unable]).wait(60)
