@@ -23,6 +23,8 @@ export interface PeerOrders extends OrdersSummary {
   readonly wantedUntil: Instant | undefined
   /** No service is started or stopped meanwhile (SPEC OR4). */
   readonly isAwaited: boolean
+  /** When the request was sent that the peer has not answered yet. */
+  readonly askedAt?: Instant | undefined
 }
 
 export interface OrdersState {

@@ -4,7 +4,7 @@ import { flappingPeers } from "../../../node-agent/core/ring/flapping.ts"
 import { slowdown } from "../../../node-agent/core/ring/pace.ts"
 import type { CpuCost } from "../../../node-agent/simulation/processors.ts"
 import { millis } from "../../../protocol/units.ts"
-import { accepted, oneSite, parse, service } from "../../support/config-builder.ts"
+import { accepted, oneSite, parse, service, twoSites } from "../../support/config-builder.ts"
 import { selfLease } from "../../support/layouts.ts"
 import { isLongRun } from "../../support/long-run.ts"
 import { rotate, settledOn } from "../configuration/rotations.ts"
@@ -117,6 +117,37 @@ test("[R20] [KR1] a new ring key reaches all nodes of such a site without breaki
   expect(world.runUntil(() => settledOn(world, 2), 20_000)).toBe(true)
   expect(world.log.slice(from).filter(({ event }) => event === "gather")).toEqual([])
   expect(world.sent - sent).toBeLessThan(20 * nodes * nodes)
+})
+
+test("[R20] a small site does not flood peers whose answers are late rather than lost", () => {
+  const world = formed(4)
+  const idle = traffic(world, 2_000)
+  world.loss = 0.1
+  world.run(1_000)
+  world.loss = 0
+  for (const a of idsUpTo(4)) for (const b of idsUpTo(4)) world.slowed.set(`${a}>${b}/0`, () => 12)
+  world.run(1_000)
+  // A survey is still running. With fixed intervals, the traffic is twelve times that of the idle ring.
+  expect(traffic(world, 2_000)).toBeLessThan(8 * idle)
+})
+
+test("[R20] a node whose command waits asks a silent peer for its orders only four times a second", () => {
+  const world = new World(accepted(parse({ ...twoSites(), service: [service("ledger", selfLease)] })), {
+    seed: 1,
+  })
+  world.start()
+  expect(world.runUntil(() => world.active("ledger").length === 1, 60_000)).toBe(true)
+  world.run(2_000)
+  const send = world.network.send.bind(world.network)
+  let count = 0
+  world.network.send = (host, effect, wait) => {
+    if (host.id === 2 && effect.to === 4) count += 1
+    else send(host, effect, wait)
+  }
+  world.command(2, { kind: "maintenance-on", service: undefined })
+  world.run(2_000)
+  expect(count).toBeGreaterThan(4)
+  expect(count).toBeLessThan(12)
 })
 
 test("[R17] two lost datagrams cost little, and only near their hop", () => {

@@ -76,13 +76,13 @@ export function notePeerOrders(step: ServiceStep, from: NodeId, digest: string, 
   if (before.wantedUntil === undefined) request(step, from)
 }
 
+/** A peer that is slow to answer is asked only at the usual interval, however many commands wait. */
 function request(step: ServiceStep, to: NodeId): void {
-  const { node } = step
-  sendSiteMessage(step, to, {
-    kind: "orders-request",
-    digest: node.orders.digest,
-    read: peerOrders(node, to).read,
-  })
+  const { node, now } = step
+  const { read, askedAt } = peerOrders(node, to)
+  if (askedAt !== undefined && now < after(askedAt, requestInterval.usual)) return
+  updatePeerOrders(node, to, { askedAt: now })
+  sendSiteMessage(step, to, { kind: "orders-request", digest: node.orders.digest, read })
 }
 
 export function onOrdersRequested(
@@ -118,6 +118,7 @@ export function onOrders(
 ): void {
   const { node } = step
   const { digest, disk, isAtWitness, part, parts, orders } = message
+  updatePeerOrders(node, from, { askedAt: undefined })
   const before = peerOrders(node, from)
   // A late answer says nothing about a list that the peer has named since.
   if (before.isAwaited && digest === before.read) return
