@@ -209,9 +209,10 @@ function begin(
       : incidents
   }
   const wasResolved = known.phase === "resolved"
-  // The returns of a brief incident are one spell, and do not make it flap.
+  // The returns of a brief incident are one spell, and do not make it flap. Nor does planned work.
   const isSameSpell = known.isBrief && !wasResolved
-  const beginnings = withBeginning(isSameSpell ? known.beginnings.slice(0, -1) : known.beginnings, now)
+  const isUncounted = isSameSpell || known.plannedUntil !== undefined
+  const beginnings = withBeginning(isUncounted ? known.beginnings.slice(0, -1) : known.beginnings, now)
   const again = {
     ...known,
     detail,

@@ -129,6 +129,16 @@ describe("[A10] a node that was shut down", () => {
     }
   })
 
+  it("does not flap, so a crash after several clean restarts is resolved in the usual time", () => {
+    const router = new Router()
+    for (let restart = 0; restart < 4; restart++) {
+      router.take(reported("a2", "info")).wait(20)
+      router.take(up("a2")).wait(100)
+    }
+    expect(router.take(reported("a2", "warning")).wait(11).join()).toMatch(/^pager trigger: node a2/)
+    expect(router.take(up("a2")).wait(400).join()).toMatch(/^pager resolve: node a2/)
+  })
+
   it("pages as critical if it stays away, after a time that the rules can change", () => {
     const router = new Router().take(reported("a2", "info"))
     expect(router.wait(599)).toEqual([])
