@@ -15,8 +15,8 @@ import { World } from "../world/world.ts"
 import { pauseByIdleNode, runLossyNode } from "./lossy-node.ts"
 
 /** Nodes in `older` keep no record of their peers, like agents of 0.2.0. Node 1 runs the service. */
-function started(layout: LayoutName = "1x3", older: readonly number[] = []): World {
-  const world = new World(configOf(layout), { seed: 1 })
+function started(layout: LayoutName = "1x3", older: readonly number[] = [], seed = 1): World {
+  const world = new World(configOf(layout), { seed })
   const event = world.event.bind(world)
   world.event = (id, happened) => {
     event(id, happened)
@@ -87,10 +87,18 @@ test.each([
 )
 
 test("[R19] a lossy owner is replaced", () => {
-  const world = started()
-  loseInbound(world, 1)
-  world.run(20_000)
-  expect([membersAt(world, 2), world.active("ledger")]).toEqual(["2,3", [2]])
+  // It takes three lost tokens in a row, so the time is a matter of chance.
+  const times = [1, 2, 3, 4, 5].map((seed) => {
+    const world = started("1x3", [], seed)
+    const from = world.now
+    loseInbound(world, 1)
+    world.runUntil(() => world.active("ledger")[0] === 2, 60_000)
+    const time = world.now - from
+    world.run(10_000)
+    expect([membersAt(world, 2), world.active("ledger")]).toEqual(["2,3", [2]])
+    return time
+  })
+  expect(times.filter((time) => time < 20_000).length).toBeGreaterThanOrEqual(4)
 })
 
 test("[R17] a node that is only late, or restarts, starts no survey", () => {
