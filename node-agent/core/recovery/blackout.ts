@@ -26,8 +26,13 @@ export interface ReportedStart extends Pick<SiteStart, "last" | "reporter"> {
 export function reportedStart({ node, now }: ServiceStep): ReportedStart | undefined {
   if (node.siteStart === undefined) return undefined
   const { last, reporter, until } = node.siteStart
+  if (reporter === undefined && until !== undefined && hasOutlivedMember(node)) return undefined
   const remaining = until === undefined ? undefined : millis(Math.max(0, Math.floor(until - now)))
   return { node: node.self.id, last, reporter, remaining }
+}
+
+function hasOutlivedMember({ view, ring }: ServiceState): boolean {
+  return view?.members.some((id) => ring?.incarnations.get(id) !== view.incarnations.get(id)) === true
 }
 
 /** Called for each new view, with the reports of its members. */
@@ -59,8 +64,14 @@ export function checkBlackout(step: ServiceStep): void {
   const { siteStart, view, config, self } = node
   if (siteStart === undefined || !view?.wasQuorate || node.membership.kind !== "operational") return
   const { last, until = after(now, handoverTime) } = siteStart
-  if (!last.hasCrashed || until <= now) return noteSiteStart(node, undefined)
+  if (until <= now) return noteSiteStart(node, undefined)
   const absent = config.nodes.filter(({ id, site }) => site === self.site && !view.members.includes(id))
+  if (!last.hasCrashed) {
+    // An absent node may have run later and crashed. If it stays away, its absence is paged instead.
+    if (absent.length === 0) noteSiteStart(node, undefined)
+    else if (siteStart.until === undefined) noteSiteStart(node, { last, until })
+    return
+  }
   if (absent.length > 0 && elapsed(view.installedAt, now) < meetingTime) return
   const runs = view.members.map((member) => runOf(view, member))
   const reporter = runs.find((run) => run === siteStart.reporter) ?? runs[0]
@@ -80,6 +91,6 @@ function runOf({ incarnations }: View, member: NodeId): string {
 
 /** What the next start has to know if this run ends now. An undecided question is passed on unchanged. */
 export function runSoFar({ siteStart, view, leaving }: ServiceState, { isExiting = false } = {}): LastRun {
-  if (siteStart !== undefined && siteStart.reporter === undefined) return siteStart.last
+  if (siteStart !== undefined && siteStart.until === undefined) return siteStart.last
   return { ring: view?.ring.sequence ?? 0, hasCrashed: leaving === "no" && !isExiting }
 }

@@ -79,6 +79,25 @@ test("[A26] the node that ran last decides whether the stop was clean", () => {
   expect(raised(world)).toHaveLength(1)
 })
 
+test("[A26] the node that crashed is still heard if cleanly stopped nodes return before it", () => {
+  const world = started("1x3")
+  stop(world, 1, 2)
+  world.powerOff(3)
+  start(world, 1, 2)
+  expect(raised(world)).toEqual([])
+  start(world, 3)
+  expect(raised(world)).toHaveLength(1)
+})
+
+test("[A26] a single crash while a node is still awaited raises nothing", () => {
+  const world = started("1x3")
+  stop(world, 1, 2, 3)
+  start(world, 1, 2)
+  world.powerOff(2)
+  start(world, 2)
+  expect(raised(world)).toEqual([])
+})
+
 test("[A26] a node that returns alone reports it, and a later one repeats it only if the first is lost", () => {
   const world = started("1x2")
   world.powerOff(1, 2)
