@@ -86,6 +86,7 @@ export type ControlEvent = Extract<
       | "service-looked-at"
       | "service-prechecked"
       | "pointers-checked"
+      | "reachability-checked"
       | "replica-told"
       | "clone-told"
       | "check-ran"

@@ -115,6 +115,10 @@ export const placements: Readonly<Record<PlacementWord, Explanation>> = {
       "The service is leaving a node that fails a check in its `require`, or in its `prefer` that another node passes.",
     advice: "`quorumbeat status` shows the check and its output.",
   },
+  "owner-unreachable": {
+    means: "The service is leaving a node on which clients cannot reach it, for one on which they could.",
+    advice: "`quorumbeat status` names the pointer or the port.",
+  },
   "awaiting-checks": {
     means: "The service starts in a moment. The health checks of another node may be about to pass.",
     advice: nothing,

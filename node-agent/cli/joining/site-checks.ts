@@ -8,6 +8,8 @@ import { virtualIpsOf } from "../../../protocol/configuration/checks/reserved-ad
 import type { ClusterConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { nameShape, nameText } from "../../../protocol/configuration/values.ts"
+import { missingPointers } from "../../core/service/pointers/missing.ts"
+import { unreachableText } from "../../core/step/pointer.ts"
 import { bracketed } from "../../host/joining/new-node.ts"
 import { type Line, usageFailure } from "../../host/output.ts"
 import { kinds } from "../../resources/kinds.ts"
@@ -100,7 +102,7 @@ export const needsWitness =
 /** What is left to do for a site that is on no ticket. */
 export function nextSteps(config: ClusterConfig, site: string): readonly string[] {
   const { tickets, services } = config
-  if (tickets.some(({ sites }) => sites.some((each) => each === site))) return []
+  if (tickets.some(({ sites }) => sites.some((each) => each === site))) return pointerWarnings(config, site)
   const addressed = services.filter((service) => virtualIpsOf(service, kinds).length > 0)
   const commands = tickets.map(({ name }) => {
     const addresses = addressed
@@ -116,4 +118,16 @@ export function nextSteps(config: ClusterConfig, site: string): readonly string[
       : []),
     `Then make clients follow, by DNS or a load balancer: see ${docsDirectory}/tutorial/two-sites.md`,
   ]
+}
+
+/** A new node may run every service, but gets none of the pointers that are written for single nodes. */
+function pointerWarnings(config: ClusterConfig, site: string): readonly string[] {
+  return config.services.flatMap((service) =>
+    config.nodes.flatMap((node) => {
+      const fault = node.site === site && missingPointers(config, kinds, service).get(node.id)
+      return fault
+        ? `warning: ${unreachableText(service.name, node.name, fault)}. Add one with quorumbeat config apply`
+        : []
+    }),
+  )
 }

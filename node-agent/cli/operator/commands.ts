@@ -70,15 +70,22 @@ and says where the service runs. A move to another site takes the ticket and its
       words: ["SERVICE", "NODE"],
       options: {
         once: { about: "move once; the service does not fail back to NODE later" },
+        force: { about: "move it even if clients could not reach it on NODE" },
         yes: { about: "do not ask on a terminal if other services move along" },
       },
       examples: ["service move ledger a2"],
-      async command([name, target], fetch, { once, yes }) {
+      async command([name, target], fetch, { once, force, yes }) {
         const status = await fetch()
         const to = findTarget(status, name, target)
         const risk = yes || !hasTerminal() ? undefined : movingAlong(status, name, to)
         if (risk !== undefined) await confirmed(risk)
-        return { kind: "service-move", service: serviceName(name), to, ...(once && { once }) }
+        return {
+          kind: "service-move",
+          service: serviceName(name),
+          to,
+          ...(once && { once }),
+          ...(force && { force }),
+        }
       },
     }),
     "accept-loss": coreAction({
@@ -216,8 +223,14 @@ export const ticket = command("ticket", {
     move: coreAction({
       summary: "move the ticket to SITE",
       words: ["TICKET", "SITE"],
+      options: { force: { about: "move it even if clients could not reach a service at SITE" } },
       examples: ["ticket move main south"],
-      command: ([name, site]) => ({ kind: "ticket-move", ticket: ticketName(name), to: siteId(site) }),
+      command: ([name, site], _status, { force }) => ({
+        kind: "ticket-move",
+        ticket: ticketName(name),
+        to: siteId(site),
+        ...(force && { force }),
+      }),
     }),
     extend: action({
       summary: "let SITE take over the services of the ticket",

@@ -5,6 +5,7 @@ import type { OperatorCommand } from "../../core/step/events.ts"
 import { CommandFailure, exitStatus, failure, ignoreFailure } from "../../host/output.ts"
 import type { ServiceEntry } from "../../status/report/status.ts"
 import { logAdvice } from "../../status/verdict/advice/advice.ts"
+import { pointerProblems } from "../../status/verdict/services/pointers.ts"
 import { judge } from "../../status/verdict/verdict.ts"
 import { fetchStatus, withAgent } from "../agent-client.ts"
 import { freshStatus } from "../config/ordering.ts"
@@ -39,10 +40,15 @@ export async function watchMove(
   if (before === undefined || before.maintenance || target?.site !== node.site) return undefined
   const { holder_heard } = rights.mandates.find(({ ticket }) => ticket === before.ticket) ?? {}
   if (before.reason_code === "no-ticket" && holder_heard !== true) return undefined
-  return () => withAgent(agent, () => awaitMove(before, target.name, runtimeDirectory))
+  return () => withAgent(agent, () => awaitMove(before, target.name, runtimeDirectory, command.force))
 }
 
-async function awaitMove(before: ServiceEntry, target: string, runtimeDirectory: string): Promise<string> {
+async function awaitMove(
+  before: ServiceEntry,
+  target: string,
+  runtimeDirectory: string,
+  isForced = false,
+): Promise<string> {
   const { name } = before
   const failuresOf = ({ failures }: ServiceEntry) => failures.find(({ node }) => node === target)?.count ?? 0
   const from = performance.now()
@@ -54,8 +60,16 @@ async function awaitMove(before: ServiceEntry, target: string, runtimeDirectory:
     if (service === undefined) throw failure(`${name} was removed`)
     const { state, owner, reason, reason_code, down } = service
     const isRunning = state === "running" && reason_code === undefined
-    if (isRunning && owner === target) return `${name} runs on ${target}`
     const now = performance.now()
+    if (isRunning && owner === target) {
+      if (isForced || service.pointers_confirmed !== false) return `${name} runs on ${target}`
+      const wrong = pointerProblems(service).find(({ finding }) => finding?.code === "pointer-wrong")
+      if (wrong !== undefined) throw new FailedMove(wrong.text)
+      if (now - from > timeout)
+        throw failure(`${name} runs on ${target}, but its pointers are not confirmed yet`)
+      await sleep(200)
+      continue
+    }
     hasFailed ||= failuresOf(service) > knownFailures
     knownFailures = failuresOf(service)
     const isAtRest = isRunning || down || state === "failed" || reason_code === "manual"

@@ -53,7 +53,7 @@ export function answerersOf(parts: Parts): (from: NodeId) => Answerer {
     returnTicket: async (ticket, by) => {
       const asker = active.current.config.nodes.find(({ id }) => id === from)
       if (asker === undefined) return undefined
-      const command = { kind: "ticket-move", ticket, to: asker.site } as const
+      const command = { kind: "ticket-move", ticket, to: asker.site, force: true } as const
       return api.runAs(command, `${by} (rehearsal on ${asker.name})`)
     },
     forwarded: (question) => {

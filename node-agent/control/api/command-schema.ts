@@ -20,7 +20,13 @@ const commandSchema = v.variant("kind", [
     ]),
     service,
   }),
-  v.object({ kind: v.literal("service-move"), service, to: node, once: v.optional(v.boolean()) }),
+  v.object({
+    kind: v.literal("service-move"),
+    service,
+    to: node,
+    once: v.optional(v.boolean()),
+    force: v.optional(v.boolean()),
+  }),
   v.object({
     kind: v.literal("service-accept-loss"),
     service,
@@ -32,6 +38,7 @@ const commandSchema = v.variant("kind", [
     kind: v.literal("ticket-move"),
     ticket: v.pipe(name, v.transform(ticketName)),
     to: v.pipe(name, v.transform(siteId)),
+    force: v.optional(v.boolean()),
   }),
   v.object({ kind: v.literal("fence-confirm"), node }),
   v.object({ kind: v.picklist(["node-standby", "node-online"]), node }),

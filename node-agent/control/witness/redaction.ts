@@ -41,7 +41,7 @@ export function redactedEvent(event: ReportedEvent, config: ClusterConfig): Repo
 
 /** The paths of the status that have reports. Any other text is treated as a sentence. */
 const reportPath =
-  /\.(detail|output|differences|notes\.text|(pointer_faults|instances|failed_stops)\.reason)$/
+  /\.(detail|output|differences|notes\.text|(pointer_faults|unreachable|instances|failed_stops)\.reason)$/
 /** Texts about the machine and its links, which no configured program has a part in. */
 const ownPath = /^\.(host|status\.(peers|flapping|path_doubts|clock_problems|file_problems))$/
 /** The agent finds these obstacles itself. */

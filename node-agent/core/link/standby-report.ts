@@ -21,7 +21,8 @@ export type Takeover =
 /**
  * `unable`: a node has an obstacle, and no other one is eligible. `no-node`: the nodes are offline or backing
  * off. `placement-rule`: the configuration leaves no node. `prerequisite`: a service that it needs is not
- * ready. `no-fencing`: the site could run the service, but not fence the holder.
+ * ready. `no-fencing`: the site could run the service, but not fence the holder. `unreachable`: the site
+ * would run the service, but clients could not reach it.
  */
 export type NotReadyCause =
   | Unreadiness["cause"]
@@ -29,6 +30,16 @@ export type NotReadyCause =
   | "placement-rule"
   | "prerequisite"
   | "no-fencing"
+  | "unreachable"
+
+export function isUnreachable(takeover: Takeover): boolean {
+  return takeover.readiness === "not-ready" && takeover.cause === "unreachable"
+}
+
+/** Whether the site is known not to start the service at all. */
+export function staysDown(takeover: Takeover): boolean {
+  return takeover.readiness === "not-ready" && !isUnreachable(takeover)
+}
 
 export type WitnessPath =
   | { readonly state: "ok" }

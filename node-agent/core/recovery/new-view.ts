@@ -12,6 +12,7 @@ import { causeOf } from "../replicated/cause.ts"
 import type { ReportedPhase } from "../replicated/messages.ts"
 import type { Ring } from "../ring/state.ts"
 import { checksIn } from "../service/checks/reports.ts"
+import { faultsIn } from "../service/pointers/reports.ts"
 import type { ServiceState } from "../service/state.ts"
 import type { Report } from "./report.ts"
 
@@ -34,6 +35,7 @@ export function viewOf(
     voice: { deadline: undefined, own: false, epoch: epoch(0), grantedAt: undefined, waitedOut: true },
     phases: new Map([...reports].map(([member, each]) => [member, phasesOf(each)])),
     ...checksIn(reports),
+    ...faultsIn(reports),
     amnesia: new Map(
       [...reports].map(([member, each]) => [member, after(now, amnesiaOf(node, each, reports))]),
     ),

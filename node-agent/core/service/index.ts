@@ -38,7 +38,7 @@ import {
   watchActivations,
 } from "./outcomes.ts"
 import { sendPhases } from "./phases.ts"
-import { onPointersChecked, sendPointerFaults } from "./pointers/reports.ts"
+import { onPointersChecked, onReachabilityChecked, sendPointerFaults } from "./pointers/reports.ts"
 import { onOldServiceReport, reportLeftovers } from "./replace.ts"
 import { driveReplicas, onReplicaReport } from "./replicas/instance.ts"
 import { watchSites } from "./replicas/site-watch.ts"
@@ -111,6 +111,8 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
       return onObstacleChecked(step, event.service, event.obstacle)
     case "service-prechecked":
       return onPrechecked(step, event.service, event.expected)
+    case "reachability-checked":
+      return onReachabilityChecked(step, event)
     case "pointers-checked":
       return onPointersChecked(step, event)
     case "check-ran":

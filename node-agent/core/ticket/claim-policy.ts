@@ -169,8 +169,11 @@ function isLastToClaim({ node, now, above }: TicketsStep, state: TicketState): b
   )
 }
 
-export function takeoversElsewhere(node: TicketsState, { ticket }: TicketState): readonly Takeover[] {
-  return [...node.sites.keys()].flatMap((site) => takeoversOfTicket(node, ticket, site))
+export function takeoversElsewhere(
+  node: TicketsState,
+  { ticket }: TicketState,
+): readonly (readonly Takeover[])[] {
+  return [...node.sites.keys()].map((site) => takeoversOfTicket(node, ticket, site))
 }
 
 /** The instant at which the ticket seems to have been vacant for `wait`. */

@@ -97,6 +97,7 @@ export const dns = describeKind({
   },
   tokenStore: ({ record }) => `the TXT record _quorumbeat.${record}`,
   label: ({ record }) => `DNS ${record}`,
+  fixedAddresses: ({ addresses }) => addresses,
   storage: () => "none",
   dataDirectories: () => [],
   check({ table, record, zone, ttl }, service) {

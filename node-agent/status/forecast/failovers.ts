@@ -24,6 +24,8 @@ export interface Failover {
   readonly doubt?: FailoverReason | undefined
   /** Why it would not start without an operator. */
   readonly trouble?: Trouble | undefined
+  /** Why it would serve no client. It would start all the same, so other services do not wait for it. */
+  readonly unreachable?: FailoverReason | undefined
   /** No node is left for it, and the site would give its ticket up. */
   readonly leavesSite?: boolean
 }
@@ -52,6 +54,7 @@ export function failoversAfter(snapshot: SiteSnapshot, loss: Loss): Failovers {
         doubt: reported(outcome.doubt),
         ...delayOf(snapshot, service, loss, failovers),
         ...hindranceOf(snapshot, service, loss),
+        unreachable: reported(outcome.unreachable),
       })
     else if (!planned.includes(outcome.reason.code))
       failovers.set(service.name, {

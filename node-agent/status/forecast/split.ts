@@ -10,6 +10,7 @@ import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import { awaitedIn } from "../../core/replicated/in-sync.ts"
 import { configInForce } from "../../core/service/grade.ts"
 import { hasRelief } from "../../core/service/plan/failing-disk.ts"
+import { isCutOffFromClients, whyUnreachable } from "../../core/service/pointers/reach.ts"
 import { nameOf } from "../../core/step/step.ts"
 import { isHeard, newestSet, siteOf } from "../../core/ticket/in-sync-sites.ts"
 import { unableToStore } from "../../core/ticket/reports/disks.ts"
@@ -25,6 +26,7 @@ import {
   type Trouble,
 } from "./impact.ts"
 import { otherSites, takenOver } from "./other-sites.ts"
+import { reported } from "./reasons.ts"
 import { quorumOf, quorumWait, type Retention, ticketAmong } from "./votes.ts"
 
 export type Impacts = ReadonlyMap<ServiceName, Impact>
@@ -56,6 +58,8 @@ export function continuing(
     if (failover === undefined) return undefined
     const nodes = failover.to === undefined ? undefined : [nameOf(node, failover.to)]
     if (failover.trouble === undefined) {
+      if (failover.unreachable !== undefined)
+        return { ...stops({ reason: failover.unreachable, by_design: false }), nodes }
       const impact: Impact = { outcome: "survived", within_ms: failover.within, nodes }
       return withoutWrites(snapshot, each, lost) ?? doubted(delayed(impact, settling), failover.doubt)
     }
@@ -139,10 +143,13 @@ export function staying(snapshot: SiteSnapshot, each: Running, lost: readonly No
   const patience = isFar ? wanPatience(timings, service.patience) : service.patience
   const within_ms = sites.length > 0 ? Math.ceil(writePause(node.config, patience)) : 0
   const impact: Impact = { outcome: "survived", within_ms, nodes: [nameOf(node, owner)] }
+  const unreachable = isCutOffFromClients(node, service, owner)
+    ? whyUnreachable(node, service, owner)
+    : undefined
   const name = isFar ? unableToStore(node) : undefined
   return (
     withoutWrites(snapshot, each, lost) ??
-    doubted(impact, name ? { code: "cannot-store", node: name } : undefined)
+    doubted(impact, name ? { code: "cannot-store", node: name } : reported(unreachable))
   )
 }
 

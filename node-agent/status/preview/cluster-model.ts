@@ -7,6 +7,7 @@ import type { Reason } from "../../core/service/coordinator/reasons.ts"
 import { type Hypothesis, type SiteChange, withChange } from "../../core/service/plan/hypothesis.ts"
 import { planOf, reasonWithout } from "../../core/service/plan/plan.ts"
 import { takeoverBy } from "../../core/service/plan/standby-site.ts"
+import { nameOf } from "../../core/step/step.ts"
 import { firstClaimant } from "../../core/ticket/reports/standby-reports.ts"
 import type { TicketStatus } from "../../core/ticket/reports/status.ts"
 import { takesTicketAlong } from "../forecast/failovers.ts"
@@ -17,7 +18,7 @@ export interface ClusterModel {
   readonly config: ClusterConfig
   readonly sites: ReadonlyMap<SiteId, Hypothesis>
   readonly holders: ReadonlyMap<Ticket, SiteId>
-  /** The services that run nowhere. */
+  /** The services that run nowhere, or where clients cannot reach them. */
   readonly outages: ReadonlyMap<ServiceName, Reason>
 }
 
@@ -81,6 +82,11 @@ export function afterLoss(before: ClusterModel, lost: readonly NodeConfig[]): Cl
     sites.set(site, after)
     for (const { name, ticket } of config.services) {
       const outcome = outcomes.get(name)
+      if (outcome?.kind === "starts" && outcome.unreachable && tickets.includes(ticket))
+        outages.set(name, {
+          code: "no-successor",
+          excluded: [{ node: nameOf(after.node, outcome.node), code: "unreachable" }],
+        })
       if (outcome?.kind === "stays-down" && tickets.includes(ticket))
         outages.set(
           name,

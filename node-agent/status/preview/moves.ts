@@ -8,7 +8,7 @@ import { missingOn } from "../../core/service/clones.ts"
 import { reasonClause } from "../../core/service/coordinator/reasons.ts"
 import { assignmentIn, type Hypothesis } from "../../core/service/plan/hypothesis.ts"
 import { planOf, strandedBy } from "../../core/service/plan/plan.ts"
-import { obstacleOnNode } from "../../core/service/plan/targets.ts"
+import { lostToClients, obstacleOnNode } from "../../core/service/plan/targets.ts"
 
 /** Why a standby of the node would stop a service, or leave one where it is. */
 export function evacuationObstacle(model: Hypothesis, node: NodeConfig): string | undefined {
@@ -23,8 +23,8 @@ export function evacuationObstacle(model: Hypothesis, node: NodeConfig): string 
   }
   const { outcomes, after } = planOf(model, [{ kind: "command", command }])
   for (const [name, outcome] of outcomes)
-    if (outcome.kind === "starts" && outcome.doubt !== undefined)
-      return `${name} has to move, but ${outcome.doubt}`
+    if (outcome.kind === "starts" && (outcome.unreachable ?? outcome.doubt) !== undefined)
+      return `${name} has to move, but ${outcome.unreachable ?? outcome.doubt}`
   const staying = after.node.config.services.filter(
     ({ name }) => assignmentIn(after, name)?.owner === node.id,
   )
@@ -37,7 +37,10 @@ export function moveTargets({ node, now }: Hypothesis, name: ServiceName): reado
   const owner = node.ordered.services.find(({ service }) => service === name)?.assignment?.owner
   return node.config.nodes.filter(
     ({ id }) =>
-      id !== owner && (obstacleOnNode(node, name, id, now) ?? flawText(node, name, id)) === undefined,
+      id !== owner &&
+      (obstacleOnNode(node, name, id, now) ??
+        flawText(node, name, id) ??
+        lostToClients(node, { kind: "service-move", service: name, to: id }, now)) === undefined,
   )
 }
 
@@ -56,6 +59,7 @@ export function previewMove(model: Hypothesis, service: ServiceName, to: NodeCon
   const whyNotThere = (name: ServiceName): string =>
     obstacleOnNode(after.node, name, to.id, after.now) ??
     flawText(after.node, name, to.id) ??
+    lostToClients(after.node, command, after.now) ??
     (after.dataObstacle(name, to.id)
       ? `the replica on ${to.name} is not in sync and may lack writes`
       : `it would not start on ${to.name}`)

@@ -120,5 +120,6 @@ function obstacleAt({ config, own }: Survey, there: NodeStatus, service: Service
   const reason = outcome?.kind === "stays-down" ? outcome.reason : undefined
   if (stateOf(there, service)?.mode === "manual" || reason?.code === "stopped-by-operator")
     return `${name} is stopped or in manual mode at ${site}`
+  if (outcome?.kind === "starts") return outcome.unreachable
   return reason && `no node can take ${name}: ${reasonClause(reasonWithout(reason, []))}`
 }

@@ -23,6 +23,7 @@ import { type Hypothesis, hypothesisOf, withChange, withStart } from "../../core
 import { initialNode } from "../../core/start.ts"
 import type { NodeState } from "../../core/state.ts"
 import type { CheckResult } from "../../core/step/events.ts"
+import { noPointer, type PointerFault } from "../../core/step/pointer.ts"
 import { ringKeyId } from "../../core/step/ring-keys.ts"
 import { nameOf } from "../../core/step/step.ts"
 import { kinds } from "../../resources/kinds.ts"
@@ -146,6 +147,7 @@ function viewWith(node: NodeState, nodes: readonly NodeConfig[], facts: SiteFact
     standing: viewStanding(config, self.site, members),
     phases: byMember((member) => phasesOn(config, member, facts)),
     checks: byMember((member) => checksOn(config, member, facts)),
+    pointers: new Map(config.services.map(({ name }) => [name, faultsOf(name, nodes, facts)])),
   }
 }
 
@@ -179,4 +181,24 @@ function checksOn(config: ClusterConfig, member: NodeConfig, facts: SiteFacts): 
     if (state !== "pending") results.set(name, { passes: state === "passing", output })
   }
   return results
+}
+
+/** Missing pointers are left to the model's own file, which may differ from that of the status. */
+function faultsOf(
+  service: ServiceName,
+  members: readonly NodeConfig[],
+  facts: SiteFacts,
+): Map<NodeId, PointerFault> {
+  const { pointer_faults = [], unreachable = [] } = facts.services?.find(({ name }) => name === service) ?? {}
+  const faults = [
+    ...pointer_faults.filter(({ cause }) => cause !== "missing"),
+    ...unreachable.map(
+      (fault) => ({ ...fault, state: "unable", cause: "blocked", pointer: noPointer }) as const,
+    ),
+  ]
+  return new Map(
+    members.flatMap(({ id, name }) =>
+      faults.filter(({ node }) => node === name).map((fault) => [id, fault] as const),
+    ),
+  )
 }

@@ -53,7 +53,7 @@ import {
   takeoversAt,
   takeoversHere,
 } from "../../core/service/plan/standby-site.ts"
-import { type PointerFaultStatus, pointerFaults } from "../../core/service/pointers/faults.ts"
+import { type ReachStatus, reachStatus } from "../../core/service/pointers/faults.ts"
 import { type LeftoverStatus, leftoverStatus } from "../../core/service/replace.ts"
 import { type ReplicationStatus, replicationStatus } from "../../core/service/replicas/status.ts"
 import { findingsOf, type ServiceFinding } from "../../core/service/strays/findings.ts"
@@ -240,8 +240,9 @@ export interface NodeStatus extends GateStatus, LeftoverStatus, ForceStatus, Par
     readonly dual_active?: true | undefined
     /** A problem that the owner reports, and that is no reason to stop the service. */
     readonly impairment?: Obstacle | undefined
-    /** What keeps clients from following it, at any site. Left out if the service has no pointers. */
-    readonly pointer_faults?: readonly PointerFaultStatus[] | undefined
+    readonly pointer_faults?: ReachStatus["pointer_faults"]
+    readonly pointers_confirmed?: ReachStatus["pointers_confirmed"]
+    readonly unreachable?: ReachStatus["unreachable"]
     /** Undefined for a service that left the configuration. */
     readonly safety: Safety | undefined
   } & ReplicationStatus)[]
@@ -467,7 +468,7 @@ function serviceStatus(
     dual_active: node.dualActiveServices.has(record.service) || undefined,
     unable: unableNodes(node, record.service),
     impairment: phase && impairmentIn(phase),
-    pointer_faults: pointerFaults(node, record.service),
+    ...reachStatus(node, record),
     safety: service === undefined ? undefined : safetyNow(node, service, now),
     ...(service?.replicas === true ? replicationStatus(node, service, record, now) : {}),
   }

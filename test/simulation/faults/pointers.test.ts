@@ -50,6 +50,7 @@ const metrics = (world: World, id: number) =>
 
 test("[PT7] a wrong pointer shows on all nodes until it is repaired, despite new rings and control processes", () => {
   const world = started()
+  tell(world, 1, "wrong")
   tell(world, 1, "wrong", "API down")
   const text = `service ledger runs on ${world.core(1).self.name}, but pointer route is not set: API down`
   for (const id of [1, 2, 3, 4]) expect(problems(world, id)).toEqual([text])
@@ -61,10 +62,10 @@ test("[PT7] a wrong pointer shows on all nodes until it is repaired, despite new
   world.run(10_000)
   runsOn(world, 1)
   for (const id of [1, 3]) expect(problems(world, id)).toEqual([text])
-  expect(alerts(world, 1)).toEqual(["pointer-wrong"])
+  expect(alerts(world, 1)).toEqual(["pointer-right", "pointer-wrong"])
   tell(world, 1, "wrong")
   for (const id of [1, 3]) expect(problems(world, id)).toEqual([])
-  expect(alerts(world, 1)).toEqual(["pointer-wrong", "pointer-right"])
+  expect(alerts(world, 1)).toEqual(["pointer-right", "pointer-wrong", "pointer-right"])
 })
 
 test("[PT7] the alert ends when the service moves, and a new owner reports its first success", () => {
@@ -74,7 +75,7 @@ test("[PT7] the alert ends when the service moves, and a new owner reports its f
   runsOn(world, 3)
   tell(world, 1, "wrong", "a report that comes after the stop")
   expect(alerts(world, 1)).toEqual(["pointer-wrong", "pointer-right"])
-  for (const id of [1, 3]) expect(problems(world, id)).toEqual([])
+  for (const id of [1, 3]) expect(problems(world, id)).toEqual([expect.stringContaining("last time")])
   tell(world, 3, "wrong")
   tell(world, 3, "wrong")
   expect(alerts(world, 3)).toEqual(["pointer-right"])
@@ -87,9 +88,12 @@ test("[PT3] [PT8] a node without access is named at both sites, and still takes 
   const text = `clients would not follow service ledger to ${name}, which cannot set pointer route: REFUSED`
   for (const id of [1, 2, 3, 4]) expect(problems(world, id)).toEqual([text])
   expect(metrics(world, 1)).toEqual([0, 1])
-  expect(status(world, 3).services[0]).toMatchObject({ unable: [], standby_site: { node: name } })
+  expect(status(world, 3).services[0]).toMatchObject({ unable: [], standby_site: { node: "n4" } })
+  tell(world, 4, "unable", "REFUSED")
+  expect(status(world, 3).services[0]?.standby_site).toEqual({ readiness: "not-ready", reason: text })
   world.kill(1, 2)
   runsOn(world, 3)
+  tell(world, 4, "unable")
   tell(world, 3, "unable")
   expect(problems(world, 4)).toEqual([])
   expect(alerts(world, 3)).toEqual(["pointer-unable", "pointer-able"])

@@ -51,6 +51,7 @@ export const slow: readonly string[] = [
   "simulation/dashboard/redaction",
   "simulation/derived",
   "simulation/faults",
+  "simulation/faults/client-ways",
   "simulation/faults/pointers",
   "simulation/force/aftermath",
   "simulation/force/force",

@@ -46,6 +46,8 @@ const cases: { readonly [Code in ProblemCode]: Case<Code> } = {
   "clone-broken": ["service-unable web", { cause: "stopped" }],
   "pointer-wrong": ["pointer-wrong web", { pointer: "dns" }],
   "pointer-unable": ["pointer-unable web", { pointer: "dns" }],
+  unreachable: ["service-unreachable web", {}],
+  "standby-unreachable": ["standby-unreachable web", {}],
   "fencing-fault": ["- web", {}],
   threat: [
     "- web planned, - db planned",

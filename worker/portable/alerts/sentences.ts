@@ -24,6 +24,8 @@ const recoveries: Readonly<Partial<Record<EventKind, string>>> = {
   "service-waits": "has enough in-sync replicas for writes again",
   "service-stalled": "no longer waits for another site",
   "pointer-wrong": "no longer has a wrong pointer",
+  "service-unreachable": "is no longer closed to its clients",
+  "standby-unreachable": "no longer has a standby that is closed to its clients",
   "pointer-unable": "has pointers that its nodes can set again",
   "replica-fault": "no longer has an instance with a fault",
   "fence-needed": "no longer needs fencing",

@@ -15,6 +15,7 @@ import type { ReportedPhase } from "../../replicated/messages.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import { bestOf, flawOn, unpassedOn } from "../checks/results.ts"
 import { missingOn } from "../clones.ts"
+import { handicapOf, mostReachable } from "../pointers/reach.ts"
 import { furthestOf, replicaObstacle, type ServiceInView } from "../replicas/candidates.ts"
 import { primaryHere } from "../replicas/sets.ts"
 import type { TimedCondition } from "../since.ts"
@@ -42,8 +43,8 @@ export interface Assumptions {
 export type Candidacy = Round & ServiceInView
 
 /**
- * Among the nodes that do best in the preferred checks, the operator's choice comes first, then the node
- * on which the service is restarted.
+ * Among the nodes that do best in the preferred checks, and then in being reachable for clients (SPEC PT11),
+ * the operator's choice comes first, then the node on which the service is restarted.
  *
  * Next is the node with the fewest failures; ties go to the first in the configuration. Nodes that have
  * reached the migration threshold, or that expect an obstacle, are tried only if no other node is eligible.
@@ -53,7 +54,7 @@ export function targetOf(node: ServiceState, candidacy: Candidacy): NodeId | und
   const possible = service.nodes.filter((member) => obstacleOf(node, candidacy, member) === undefined)
   const preferable = possible.filter((member) => !isPassedOver(candidacy, member))
   const furthest = furthestOf(node, candidacy, preferable.length > 0 ? preferable : possible)
-  const able = bestOf(service, view, furthest)
+  const able = mostReachable(node, candidacy, bestOf(service, view, furthest))
   if (record.preferred !== undefined && able.includes(record.preferred)) return record.preferred
   const again = restartedOn(service, record)
   if (again !== undefined && able.includes(again)) return again
@@ -75,8 +76,12 @@ export function isAble(node: ServiceState, candidacy: Candidacy, member: NodeId)
   return obstacleOf(node, candidacy, member) === undefined && !isPassedOver(candidacy, member)
 }
 
-/** A service that may stay where it is moves only to a node that passes all its checks (SPEC CK8). */
+/**
+ * A service that may stay where it is moves only to a node that passes all its checks (SPEC CK8), and on
+ * which clients could reach it (SPEC PT11).
+ */
 export function isFit(node: ServiceState, candidacy: Candidacy, member: NodeId): boolean {
+  if (handicapOf(node, candidacy, member) > 0) return false
   return isAble(node, candidacy, member) && flawOn(candidacy.service, candidacy.view, member) === undefined
 }
 

@@ -25,6 +25,7 @@ import { hasChecks } from "../checks/results.ts"
 import { awaitsChecks, settlingChecks } from "../checks/settling.ts"
 import { awaitedCompanion } from "../clones.ts"
 import { outrankingSite } from "../dual-active.ts"
+import { mayHaveFaults } from "../pointers/reach.ts"
 import { dataElsewhere } from "../replicas/accept-loss.ts"
 import { awaitedPositions } from "../replicas/candidates.ts"
 import { whyLeftToSilentSite } from "../replicas/handover.ts"
@@ -39,6 +40,7 @@ import type { Reason, RevokeReason } from "./reasons.ts"
 import { isUrgent, leavingPrerequisite, reasonToStop, type Situation, stopsAfter } from "./revocation.ts"
 import { reasonNotToStart, startsAfter } from "./sequence.ts"
 import { strayOn, stuckOn } from "./stuck.ts"
+import { unreachableOwner } from "./unreachable-owner.ts"
 
 export type Placement =
   | { readonly kind: "assign"; readonly node: NodeId }
@@ -137,15 +139,16 @@ function situationOf(node: ServiceState, service: ServiceConfig, round: Round): 
   return { service, record, ticket, view, ...round }
 }
 
-/** Conditions that move a service once they have lasted: a failback, or the results of health checks. */
+/** Conditions that move a service once they have lasted: a failback, health checks, or lost clients. */
 export function pendingMoves(node: ServiceState, now: Instant): readonly TimedCondition[] {
+  const hasFaults = mayHaveFaults(node)
   return node.config.services.flatMap((service) => {
-    if (service.failbackAfter === undefined && !hasChecks(service)) return []
+    if (service.failbackAfter === undefined && !hasChecks(service) && !hasFaults) return []
     const candidacy = candidacyOf(node, service.name, now)
     if (candidacy === undefined) return []
     const { assignment } = candidacy.record
     const failback = assignment && failbackOf(node, candidacy, assignment.owner)
-    return [...(failback === undefined ? [] : [failback]), ...settlingChecks(node, candidacy)]
+    return [failback ?? [], unreachableOwner(node, candidacy) ?? [], settlingChecks(node, candidacy)].flat()
   })
 }
 

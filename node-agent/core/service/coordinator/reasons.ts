@@ -42,6 +42,7 @@ export type RevokeReason =
   | "owner-standby"
   | "owner-lacks-companion"
   | "owner-fails-check"
+  | "owner-unreachable"
   | "owner-is-turned-off"
   | "owner-cannot-start"
   | "move-ordered"
@@ -173,6 +174,8 @@ const fixedExclusions = {
   "data-lost": "has lost some of its data",
   "no-data": "has no data",
   "other-database": "has a different database",
+  // Only in previews. Placement does not exclude such a node.
+  unreachable: "would run it out of its clients' reach",
   behind: "has older data",
 }
 

@@ -21,6 +21,7 @@ import { type Candidacy, failbackOf, isAble, isFit } from "./candidates.ts"
 import type { RevokeReason } from "./reasons.ts"
 import { isAwaited, prerequisitesOf } from "./sequence.ts"
 import { stuckOn } from "./stuck.ts"
+import { mustLeaveForClients } from "./unreachable-owner.ts"
 
 /** For these reasons the right ends immediately. The owner still stops the dependents first (SPEC S38.1). */
 const immediate: readonly RevokeReason[] = ["mandate-changed", "active-at-another-site", "owner-lacks-writes"]
@@ -42,6 +43,7 @@ export function isUrgent(reason: RevokeReason): boolean {
 const switchovers: readonly RevokeReason[] = [
   "move-ordered",
   "owner-fails-check",
+  "owner-unreachable",
   "ticket-moves",
   "owner-standby",
   "owner-departs",
@@ -169,6 +171,7 @@ function reasonToRevoke(
   const { preferred } = record
   const better = preferred !== undefined && preferred !== owner && isFit(node, situation, preferred)
   if (better) return "move-ordered"
+  if (mustLeaveForClients(node, situation)) return "owner-unreachable"
   const failback = situation.assumed ? undefined : failbackOf(node, situation, owner)
   return failback !== undefined && hasLasted(node, failback, now) ? "failback" : undefined
 }

@@ -3,6 +3,7 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
 import type { Instant, NodeId, SiteId, Ticket } from "../../../../protocol/units.ts"
+import { staysDown } from "../../link/standby-report.ts"
 import { hasDataAt, isHeard } from "../../ticket/in-sync-sites.ts"
 import { unableToStore } from "../../ticket/reports/disks.ts"
 import { takeoverAt, witnessPathAt } from "../../ticket/reports/standby-reports.ts"
@@ -33,7 +34,8 @@ export function hasRelief(node: ServiceState, stuck: ServiceConfig, members: rea
     (site) =>
       isHeard(node, site) &&
       witnessPathAt(node, site).state !== "failing" &&
-      readiness(stuck, site) !== "not-ready" &&
+      hasDataAt(node, stuck, site) &&
+      !staysDown(takeoverAt(node, stuck, site)) &&
       running.every((each) => readiness(each, site) === "ready"),
   )
 }

@@ -13,6 +13,7 @@ import { type Placed, placementsIn, reasonOf } from "../coordinator/placement.ts
 import type { Reason } from "../coordinator/reasons.ts"
 import { prerequisitesOf } from "../coordinator/sequence.ts"
 import { stuckOn } from "../coordinator/stuck.ts"
+import { whyUnreachable } from "../pointers/reach.ts"
 import { doubtAbout } from "./doubts.ts"
 import {
   assignmentIn,
@@ -24,8 +25,11 @@ import {
 } from "./hypothesis.ts"
 
 export type Outcome =
-  /** `doubt`: why it is not known whether the node could run the service. */
-  | { readonly kind: "starts"; readonly node: NodeId; readonly doubt?: string }
+  /**
+   * `doubt`: why it is not known whether the node could run the service. `unreachable`: why it would serve no
+   * client there.
+   */
+  | { readonly kind: "starts"; readonly node: NodeId; readonly doubt?: string; readonly unreachable?: string }
   | { readonly kind: "stays-down"; readonly reason: Reason }
 
 export interface ServicePlan {
@@ -69,7 +73,13 @@ function outcomesOf({ node }: Hypothesis, latest: ReadonlyMap<ServiceName, Place
       .flatMap((each) => (each?.kind === "starts" && each.doubt) || [])
     if (placement.kind === "assign") {
       const doubt = doubtAbout(node, service, placement.node) ?? inherited
-      outcomes.set(name, { kind: "starts", node: placement.node, ...(doubt && { doubt }) })
+      const unreachable = whyUnreachable(node, service, placement.node)
+      outcomes.set(name, {
+        kind: "starts",
+        node: placement.node,
+        ...(doubt && { doubt }),
+        ...(unreachable && { unreachable }),
+      })
     } else {
       const reason = reasonOf(node, service, placement) ?? { code: "unknown" }
       outcomes.set(name, { kind: "stays-down", reason })

@@ -65,7 +65,8 @@ function takeoverOf(
 ): Takeover {
   const held = heldBack(node, service, now)
   if (held !== undefined) return { readiness: "not-ready", cause: held.cause, reason: held.reason }
-  const unfenced = outcome?.kind === "starts" ? unfenceableElsewhere(node, service) : undefined
+  const unfenced =
+    outcome?.kind === "starts" && !outcome.unreachable ? unfenceableElsewhere(node, service) : undefined
   if (unfenced !== undefined) return { readiness: "not-ready", cause: "no-fencing", reason: unfenced }
   return takeoverBy(outcome, node.self.site)
 }
@@ -73,6 +74,8 @@ function takeoverOf(
 export function takeoverBy(outcome: Outcome | undefined, site: SiteId): Takeover {
   if (outcome === undefined) return { readiness: "unknown", reason: `it is still stopping at ${site}` }
   if (outcome.kind === "starts") {
+    if (outcome.unreachable !== undefined)
+      return { readiness: "not-ready", cause: "unreachable", reason: outcome.unreachable }
     return outcome.doubt === undefined
       ? { readiness: "ready", node: outcome.node }
       : { readiness: "unknown", node: outcome.node, reason: outcome.doubt }

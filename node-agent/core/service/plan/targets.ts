@@ -8,7 +8,7 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import { dependentsOf } from "../../../../protocol/configuration/stop-times.ts"
 import { siteLayout, standingIn } from "../../../../protocol/configuration/votes.ts"
 import type { Instant, NodeId, ServiceName, SiteId, Ticket } from "../../../../protocol/units.ts"
-import type { NotReadyCause } from "../../link/standby-report.ts"
+import { type NotReadyCause, staysDown } from "../../link/standby-report.ts"
 import { failuresOn, isInMaintenance } from "../../replicated/apply.ts"
 import type { OperatorCommand } from "../../step/events.ts"
 import { nameOf } from "../../step/step.ts"
@@ -22,6 +22,7 @@ import {
   withExpectedObstacles,
 } from "../coordinator/candidates.ts"
 import { excludedText, reasonClause } from "../coordinator/reasons.ts"
+import { reachObstacle } from "../pointers/reach.ts"
 import type { ServiceState } from "../state.ts"
 import { hypothesisOf } from "./hypothesis.ts"
 import { planOf, strandedBy } from "./plan.ts"
@@ -63,10 +64,10 @@ const absences: readonly NotReadyCause[] = ["standby", "maintenance", "no-node"]
  * a precheck that is wrong does not keep it down.
  */
 export function lostByMove(node: ServiceState, ticket: Ticket, to: SiteId, now: Instant): string | undefined {
-  const all = notTakenOver(node, ticket, to, now)
+  const all = notTakenOver(node, ticket, to, now).filter(staysDown)
   // If no other service is the cause, the missing prerequisite is a clone or has another ticket.
   const fatal = all.every(({ cause }) => cause === "prerequisite") ? "prerequisite" : "unable"
-  const startsNone = takeoversOfTicket(node, ticket, to).every(({ readiness }) => readiness === "not-ready")
+  const startsNone = takeoversOfTicket(node, ticket, to).every(staysDown)
   const lost = all.find(({ cause }) => cause === fatal || (startsNone && absences.includes(cause)))
   return lost && `no node of site ${to} is able to run ${lost.name}: ${lost.reason}`
 }
@@ -121,6 +122,22 @@ export function obstacleOnNode(
   return obstacle && excludedText([{ node: nameOf(node, to), ...obstacle }])
 }
 
+/** Why clients would lose a service by this move, which therefore has to be forced (SPEC PT12). */
+export function lostToClients(
+  node: ServiceState,
+  command: OperatorCommand,
+  now: Instant,
+): string | undefined {
+  if (command.kind === "ticket-move")
+    return notTakenOver(node, command.ticket, command.to, now).find(({ cause }) => cause === "unreachable")
+      ?.reason
+  if (command.kind !== "service-move") return undefined
+  const { service, record } = candidacyOf(node, command.service, now) ?? {}
+  return service && record?.assignment?.owner !== command.to
+    ? reachObstacle(node, service, command.to)
+    : undefined
+}
+
 /** Consequences of the command that the operator should know about. Empty if there are none. */
 export function consequencesOf(
   node: ServiceState,
@@ -145,7 +162,9 @@ export function consequencesOf(
     const idle = notTakenOver(node, command.ticket, command.to, now)
       .filter(({ name, cause }) => !stranded.includes(name) && cause !== "no-fencing")
       .filter(({ name, cause }) => name !== moved || cause !== "manual")
-      .map(({ name, reason }) => `${name} will not start there: ${reason}`)
+      .map(({ name, reason, cause }) =>
+        cause === "unreachable" ? reason : `${name} will not start there: ${reason}`,
+      )
     return [...waiting, ...idle]
   }
   if (command.kind === "maintenance-on") return movesCancelledBy(node, command.service)
@@ -195,6 +214,13 @@ function stoppedWith({ config, ordered }: ServiceState, name: ServiceName, to?: 
 }
 
 function outagesAfter(node: ServiceState, command: OperatorCommand, now: Instant): readonly string[] {
-  const stranded = node.view === undefined ? [] : [...strandedBy(hypothesisOf(node, node.view, now), command)]
-  return stranded.map(([name, reason]) => `${name} stops, because ${reasonClause(reason)}`)
+  if (node.view === undefined) return []
+  const before = hypothesisOf(node, node.view, now)
+  const { outcomes } = planOf(before, [{ kind: "command", command }])
+  return [
+    ...[...strandedBy(before, command)].map(
+      ([name, reason]) => `${name} stops, because ${reasonClause(reason)}`,
+    ),
+    ...[...outcomes.values()].flatMap((outcome) => (outcome.kind === "starts" && outcome.unreachable) || []),
+  ]
 }

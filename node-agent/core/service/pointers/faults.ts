@@ -1,14 +1,19 @@
 /** The faults of pointers at all sites, for heartbeats and the status (SPEC PT7, PT8). */
-import type { ServiceName } from "../../../../protocol/units.ts"
+
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { appliesTo } from "../../../../protocol/configuration/scope.ts"
+import { placesByReach } from "../../../../protocol/version.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
+import type { Assignment, ServiceRecord } from "../../replicated/state.ts"
 import { markOf } from "../../ring/marks.ts"
+import { ringVersion } from "../../ring/token.ts"
 import type { PointerEntry, PointerFault } from "../../step/pointer.ts"
 import { nameOf } from "../../step/step.ts"
-import { isHeard } from "../../ticket/in-sync-sites.ts"
 import type { RemoteSite } from "../../ticket/state.ts"
 import type { ServiceState } from "../state.ts"
+import { faultOn } from "./reach.ts"
 
-export type PointerFaultStatus = PointerFault & { readonly node: string }
+export type PointerFaultStatus = Omit<PointerFault, "isElsewhere"> & { readonly node: string }
 
 /** For the coordinator's heartbeat. Wrong pointers come first, because entries may be dropped. */
 export function pointerEntries({ config, view }: ServiceState): readonly PointerEntry[] {
@@ -32,20 +37,42 @@ export function pointersIn(
   })
 }
 
-/** Undefined if the service has no pointers. A node reports one fault at a time. */
-export function pointerFaults(
+/** The fields of a service's status. A node reports one fault at a time. */
+export interface ReachStatus {
+  /** What keeps clients from following it, at any site. Left out if the service has no pointers. */
+  readonly pointer_faults?: readonly PointerFaultStatus[] | undefined
+  /** Nodes of any site on which something else keeps clients from it. Left out if there are none. */
+  readonly unreachable?: readonly { readonly node: string; readonly reason: string }[] | undefined
+  /** Whether its owner has confirmed its pointers. Left out without pointers, or beside older agents. */
+  readonly pointers_confirmed?: boolean | undefined
+}
+
+export function reachStatus(node: ServiceState, { service: name, assignment }: ServiceRecord): ReachStatus {
+  const service = node.config.services.find((each) => each.name === name)
+  if (service === undefined) return {}
+  const faults = service.nodes.flatMap((id) => {
+    const fault = faultOn(node, service, id)
+    if (fault === undefined) return []
+    const { state, pointer, reason, cause } = fault
+    return [{ node: nameOf(node, id), state, pointer, reason, ...(cause && { cause }) }]
+  })
+  const blocked = faults.filter(({ cause }) => cause === "blocked")
+  return {
+    pointer_faults: service.pointers && faults.filter((fault) => !blocked.includes(fault)),
+    unreachable:
+      blocked.length === 0 ? undefined : blocked.map((fault) => ({ node: fault.node, reason: fault.reason })),
+    pointers_confirmed: assignment && areConfirmed(node, service, assignment),
+  }
+}
+
+function areConfirmed(
   node: ServiceState,
-  name: ServiceName,
-): readonly PointerFaultStatus[] | undefined {
-  if (node.config.services.find((each) => each.name === name)?.pointers === undefined) return undefined
-  const here = [...(node.view?.pointers?.get(name) ?? [])].map(([id, fault]) => ({ node: id, ...fault }))
-  const elsewhere = [...node.sites].flatMap(([site, { pointers = [] }]) =>
-    isHeard(node, site) ? pointers.filter(({ service }) => service === name) : [],
+  service: ServiceConfig,
+  { owner, epoch }: Assignment,
+): boolean | undefined {
+  const hasPointers = service.pointers?.some((pointer) =>
+    node.config.nodes.some((each) => each.id === owner && appliesTo(pointer, each)),
   )
-  return [...here, ...elsewhere].map(({ node: id, state, pointer, reason }) => ({
-    node: nameOf(node, id),
-    state,
-    pointer,
-    reason,
-  }))
+  if (!hasPointers || ringVersion(node) < placesByReach) return undefined
+  return node.view?.pointedAt?.get(service.name) === epoch && faultOn(node, service, owner)?.state !== "wrong"
 }

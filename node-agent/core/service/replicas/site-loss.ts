@@ -30,6 +30,7 @@ import { silentVoters } from "../../ticket/set-voters.ts"
 import { witnessVoter } from "../../ticket/votes.ts"
 import { mayBeAwake } from "../../ticket/waking.ts"
 import { siteTakeoverOf } from "../grade.ts"
+import { whyUnreachable } from "../pointers/reach.ts"
 import type { ServiceState } from "../state.ts"
 import { failoverHindrance } from "./instance-notes.ts"
 import { notInSync, readinessAt, readinessHere, silenceOf, sitesOfTicket } from "./readiness.ts"
@@ -163,6 +164,10 @@ function outcomeAt(
   // The cluster would fail over, but a database instance has reported a problem.
   if (hindrance !== undefined)
     return { outcome: hindrance.outcome, reason: hindrance.reason, cause: "replica-fault", about_site: site }
+  const reasons = nodes.map((id) => whyUnreachable(node, service, id))
+  // The site would take over, but serve no client.
+  if (reasons[0] !== undefined && reasons.every(Boolean))
+    return described(node, { cause: "unable", reason: reasons[0] }, site)
   return {
     outcome: "survived",
     next_site: site,

@@ -13,7 +13,13 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { SiteId, Ticket } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
-import type { StandbyReport, Takeover, WitnessPath } from "../../link/standby-report.ts"
+import {
+  isUnreachable,
+  type StandbyReport,
+  staysDown,
+  type Takeover,
+  type WitnessPath,
+} from "../../link/standby-report.ts"
 import { markOf } from "../../ring/marks.ts"
 import { isHeard, siteOf } from "../in-sync-sites.ts"
 import type { TicketsState } from "../state.ts"
@@ -67,12 +73,15 @@ export function takeoversOfTicket(node: TicketsState, ticket: Ticket, site: Site
 }
 
 /**
- * Whether a site lets the others claim the ticket first (SPEC S31.4). It does if it is ready for none of the
- * ticket's services, and another site names a node on which it would try to run one.
+ * Whether a site lets the others claim the ticket first (SPEC S31.4). It does if it would start none of the
+ * ticket's services, and another site would try to run one. It also does if clients could not reach one of
+ * its services, and another site would serve more of them (SPEC PT11). `others` has one list for each site.
  */
-export function claimsLast(own: readonly Takeover[], others: readonly Takeover[]): boolean {
-  const wouldTry = (takeover: Takeover) => takeover.readiness !== "not-ready" && takeover.node !== undefined
-  return own.every(({ readiness }) => readiness === "not-ready") && others.some(wouldTry)
+export function claimsLast(own: readonly Takeover[], others: readonly (readonly Takeover[])[]): boolean {
+  const served = (site: readonly Takeover[]) =>
+    site.filter((takeover) => takeover.readiness !== "not-ready" && takeover.node !== undefined).length
+  if (own.every(staysDown)) return others.some((site) => served(site) > 0 || site.some(isUnreachable))
+  return own.some(isUnreachable) && others.some((site) => served(site) > served(own))
 }
 
 /** The site that would claim a vacant ticket first. `sites` is in the ticket's order of preference. */
@@ -81,5 +90,5 @@ export function firstClaimant(
   takeoversAt: (site: SiteId) => readonly Takeover[],
 ): SiteId | undefined {
   const all = sites.map(takeoversAt)
-  return sites[all.findIndex((own) => !claimsLast(own, all.flat()))]
+  return sites[all.findIndex((own) => !claimsLast(own, all))]
 }

@@ -42,7 +42,7 @@ export function readyWithout(
   ])
   const answerOf = (name: string): Answer => {
     const outcome = outcomes.get(serviceName(name))
-    if (standing === "minority" || outcome?.kind !== "starts") return "no"
+    if (standing === "minority" || outcome?.kind !== "starts" || outcome.unreachable) return "no"
     return hasVotes && outcome.doubt === undefined ? "yes" : "unknown"
   }
   const names = (wanted: Answer) =>

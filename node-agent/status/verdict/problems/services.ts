@@ -1,5 +1,7 @@
 /** Services that do not run, run badly, or would not survive the next failure. */
-import { command, remedy } from "../../../../protocol/remedy.ts"
+import { type Advice, command, remedy } from "../../../../protocol/remedy.ts"
+import type { PointerFaultStatus } from "../../../core/service/pointers/faults.ts"
+import { noPointer, unreachableText } from "../../../core/step/pointer.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import { logAdvice, unableAdvice } from "../advice/advice.ts"
 import {
@@ -28,7 +30,7 @@ import {
 /** With `isJoined`, `service` names several services. */
 type Outage = OfService & { isJoined?: true }
 type Hindered = OfService & OfNode & Detailed & { cause: string }
-type PointerFault = OfService & OfNode & Detailed & { pointer: string }
+type PointerFault = OfService & OfNode & Detailed & Pick<PointerFaultStatus, "pointer" | "cause">
 
 const outageKinds = ["service-down", "service-blocked", "service-failed", "service-stop-failed"] as const
 type OutageKind = (typeof outageKinds)[number]
@@ -124,10 +126,26 @@ export const serviceProblems = {
   "pointer-unable": entry<PointerFault>({
     means: "A node could not set a pointer after a failover.",
     severity: "warning",
-    text: ({ service, node, pointer, detail }) =>
-      `clients would not follow service ${service} to ${node}, which cannot set pointer ${pointer}: ${detail}`,
+    text: ({ service, node, pointer, detail, cause }) =>
+      unreachableText(service, node, { pointer, cause, reason: detail }),
     fix: pointerAdvice,
     paging: pagesForService("pointer-unable"),
+  }),
+  unreachable: entry<OfService & OfNode & Detailed>({
+    means: "Something on the owner, such as its firewall, keeps clients from the running service.",
+    severity: "critical",
+    text: ({ service, node, detail }) =>
+      `service ${service} runs on ${node}, but clients cannot reach it: ${detail}`,
+    fix: portAdvice,
+    paging: pagesForService("service-unreachable"),
+  }),
+  "standby-unreachable": entry<OfService & OfNode & Detailed>({
+    means: "Something on a node, such as its firewall, would keep clients from the service after a failover.",
+    severity: "warning",
+    text: ({ service, node, detail }) =>
+      unreachableText(service, node, { pointer: noPointer, cause: "blocked", reason: detail }),
+    fix: portAdvice,
+    paging: pagesForService("standby-unreachable"),
   }),
   "fencing-fault": entry<OfService & Detailed>({
     means: "The fencing of a service does not work.",
@@ -188,7 +206,15 @@ function fencingTargets(
   )
 }
 
-function pointerAdvice({ node }: OfNode): string {
+function portAdvice({ node }: OfNode): string {
+  return `Let the service's clients through on ${node}. The agent notices that by itself.`
+}
+
+function pointerAdvice({ service, node, cause }: PointerFault): Advice {
+  if (cause === "missing")
+    return `Add a pointer for ${node} to the service, or take ${node} out of its nodes.`
+  if (cause === "earlier")
+    return remedy`Correct the cause on ${node}, then run: ${command(`quorumbeat service cleanup ${service}`)}`
   return `Read the log on ${node} and correct the cause. The agent retries automatically.`
 }
 

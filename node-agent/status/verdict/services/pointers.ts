@@ -1,19 +1,33 @@
-/** Pointers that are wrong, or that a node could not set after a takeover (SPEC PT7, PT8). */
+/** What keeps clients from a service, on its owner or after a takeover (SPEC PT7, PT10). */
 import type { NodeStatus } from "../../report/status.ts"
 import { problemOf } from "../problems/catalogue.ts"
 import type { Problem } from "../verdict.ts"
 
 export function pointerProblems({
-  name,
+  name: service,
+  owner,
   pointer_faults = [],
+  unreachable = [],
 }: NodeStatus["services"][number]): readonly Problem[] {
-  return pointer_faults.map(({ node, state, pointer, reason }) =>
-    problemOf({
-      code: state === "wrong" ? "pointer-wrong" : "pointer-unable",
-      service: name,
-      node,
-      pointer,
-      detail: reason,
+  return [
+    ...pointer_faults.map(({ node, state, pointer, reason, cause }) => {
+      const isWrong = state === "wrong" || (cause === "missing" && node === owner)
+      return problemOf({
+        code: isWrong ? "pointer-wrong" : "pointer-unable",
+        service,
+        node,
+        pointer,
+        detail: reason,
+        ...(cause && { cause }),
+      })
     }),
-  )
+    ...unreachable.map(({ node, reason }) =>
+      problemOf({
+        code: node === owner ? "unreachable" : "standby-unreachable",
+        service,
+        node,
+        detail: reason,
+      }),
+    ),
+  ]
 }
