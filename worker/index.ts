@@ -60,6 +60,7 @@ import { allowOrigins } from "./http/origins.ts"
 import { moveCluster, placeForRegistration } from "./http/placement.ts"
 import { answerPost } from "./http/posts.ts"
 import { RateLimiter, requestLimit } from "./http/rate-limit.ts"
+import { scrapeObject } from "./http/scrape.ts"
 import { readWitnessKeys, signKeys } from "./http/signing.ts"
 import { parseConfiguration } from "./portable/arbiter/configuration.ts"
 
@@ -154,12 +155,12 @@ app.get("/v1/clusters/:cluster/metrics", async (context) => {
   if ((shedScrapers.get(scraper) ?? 0) > readClock()) return metricsShed()
   let scraped: { readonly described?: string } | undefined
   const authorized = await authorize(context.env, cluster, bearer, async (object, credential) => {
-    const answer = await object.scrape(credential)
+    const answer = await scrapeObject(object, credential)
     scraped = answer
     return answer?.granted
   })
   if (authorized.kind === "error") return refusal(authorized.error)
-  scraped ??= await askCluster(context.env, cluster, async (object) => await object.scrape())
+  scraped ??= await askCluster(context.env, cluster, (object) => scrapeObject(object))
   if (scraped === undefined) return refusal("unknown-cluster")
   const { described } = scraped
   if (described === undefined) {

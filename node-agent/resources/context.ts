@@ -32,6 +32,8 @@ export interface ServiceContext {
   readonly serviceNodes: readonly NodeId[]
   /** The resources that the service has on this node. Left out for a clone. */
   readonly serviceResources?: readonly ResourceConfig[]
+  /** Its current pointers on this node. Left out for a clone. */
+  readonly servicePointers?: () => readonly ResourceConfig[]
   /** The current resources of all services and clones on this node. Left out for a clone. */
   readonly nodeResources?: () => readonly ResourceConfig[]
   readonly runtimeDirectory: string

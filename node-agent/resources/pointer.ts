@@ -17,9 +17,16 @@ export interface Pointer {
   check(attempt: Attempt): Promise<void>
   /**
    * Proves that this node could set the pointer, without changing it. Called on every node of the service:
-   * when the agent starts, after a change of the pointer, hourly, and more often while it fails.
+   * when the agent starts, after a change of the pointer, periodically, and more often while it fails.
    */
   probe?(signal: AbortSignal): Promise<void>
+  /** Time between successful probes, if it is less than an hour. */
+  readonly probeInterval?: Millis
+  /**
+   * Describes the copies of the pointer that have missed its last change and do not lead to this node. Called
+   * on every node, even while another verb runs. Rejects if the pointer itself cannot be read.
+   */
+  readonly staleCopies?: (signal: AbortSignal) => Promise<string | undefined>
   /** Why `set` would fail, for example a missing program. Called often: spawns no process, sends nothing. */
   precheck?(): string | undefined
   /** Releases what this process holds for the pointer. */
@@ -31,6 +38,8 @@ export interface Attempt {
   /** Has the epoch of the activation. For `context.run` with the action `point`. */
   readonly right: Right
   readonly signal: AbortSignal
+  /** All sites and all nodes of this site are heard, and none is forced or runs the service too. */
+  readonly isUnrivalled?: boolean
   /** Throws unless the lease is valid now. Do not `await` between this call and the write. */
   requireLease(): void
 }
@@ -41,6 +50,18 @@ export interface PointerContext extends DriverContext {
   /** The service's resources on this node, without its pointers. */
   readonly resources: readonly ResourceConfig[]
 }
+
+/** The request limit of a provider, which all its pointers on all nodes share. */
+export interface Quota {
+  readonly provider: string
+  readonly requests: number
+  readonly period: Millis
+  /** The requests that each verb sends. */
+  readonly costs: Readonly<Record<"set" | "check" | "probe", number>>
+}
+
+/** A check has read the pointer, and it does not name this node. After other failures it may be right. */
+export class PointsElsewhere extends Error {}
 
 /** A failure after which no verb of the pointer is called for some time, as with HTTP's `Retry-After`. */
 export class RetryLater extends Error {

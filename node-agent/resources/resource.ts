@@ -14,7 +14,7 @@ import type { Tracking } from "../host/programs/operation.ts"
 import { NotBegun } from "../host/programs/outcome.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 import type { DriverContext, Right } from "./context.ts"
-import type { Pointer, PointerContext } from "./pointer.ts"
+import type { Pointer, PointerContext, Quota } from "./pointer.ts"
 import type { ReplicaResource } from "./replica.ts"
 
 /** The code that runs one kind of resource. */
@@ -31,6 +31,8 @@ export interface Driver<Config> {
 /** The code for a kind whose resources are or may be pointers. */
 export interface PointerDriver<Config> extends Pick<Driver<Config>, "checkMachine"> {
   pointer(config: Config, context: PointerContext): Pointer
+  /** `undefined` if its provider is not known to limit requests. */
+  quota(config: Config): Quota | undefined
 }
 
 export interface Resource {

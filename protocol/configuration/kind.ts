@@ -12,9 +12,8 @@ import type { Millis } from "../units.ts"
 import type { NodeConfig, ResourceConfig, ServiceConfig, TakeoverProof, VirtualIp } from "./cluster.ts"
 import { type ConfigPath, isTable } from "./errors.ts"
 import type { ServicePort } from "./ports.ts"
-import { type DraftOf, type Keys, type Table, type ValidOf, withOmittedDefault } from "./schema.ts"
+import type { DraftOf, Keys, Table, ValidOf } from "./schema.ts"
 import type { Storage } from "./storage.ts"
-import { truth } from "./values.ts"
 
 export function describeKind<K extends Keys>(
   description: { readonly keys: K } & Answers<ResourceConfig & ValidOf<K>, DraftOf<K>>,
@@ -44,14 +43,6 @@ export function kindsWhere(kinds: Kinds, test: (kind: Kind) => boolean | undefin
 export function endsWithGate(kind: Kind | undefined): boolean {
   return kind?.endsWith === "gate"
 }
-
-/** For the kinds whose resources are pointers only if the file says so. */
-export const pointerKey = withOmittedDefault(
-  "pointer",
-  truth,
-  false,
-  "The resource is a [pointer](../how-to/set-up/clients.md#pointers): it is retried and repaired, and never fails the service.",
-).with({ since: 4, inClones: false })
 
 /** `resource` may be unread. */
 export function isPointer(resource: unknown, kinds: Kinds): boolean {

@@ -274,7 +274,7 @@ export const needs: readonly Need[] = [
   program("unbound", "unbound", ["dns-sites", "ways"]),
   program("bird", "bird2", ["ways"]),
   program("strace", "strace", ["disk-faults"]),
-  program("hcloud", "hcloud-cli", ["pointers"]),
+  program("hcloud", "hcloud-cli", ["pointers", "pointer-probe"]),
   program("haproxy", "haproxy", [
     "debian-units",
     "load-balancer",

@@ -15,6 +15,7 @@ import { monotonicNow } from "../../host/kernel/clock.ts"
 import type { UnboundHealthPort } from "../../status/report/answer.ts"
 import type { StatusReport } from "../messages.ts"
 import { passes, type Role, replicaRoleOf } from "./paths.ts"
+import { skipProxyHeaders } from "./proxy-header.ts"
 
 export interface HealthPortsOptions {
   readonly config: ClusterConfig
@@ -97,6 +98,7 @@ export class HealthPorts {
       failed: this.#options.failed,
     })
     const listener: Listener = { service, server }
+    skipProxyHeaders(server)
     server.on("connection", (socket: Socket) => this.#limit(socket))
     server.on("listening", () => {
       listener.reason = undefined

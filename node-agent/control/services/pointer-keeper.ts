@@ -13,7 +13,15 @@ import { monotonicNow } from "../../host/kernel/clock.ts"
 import { readOptional } from "../../host/kernel/optional-files.ts"
 import { NotBegun } from "../../host/programs/outcome.ts"
 import type { Right } from "../../resources/context.ts"
-import { type Attempt, type Pointer, type PointerContext, RetryLater } from "../../resources/pointer.ts"
+import {
+  type Attempt,
+  type Pointer,
+  type PointerContext,
+  PointsElsewhere,
+  RetryLater,
+} from "../../resources/pointer.ts"
+import type { Allowance, Errand } from "./pointer-budget.ts"
+import { CopyWatch } from "./pointer-copies.ts"
 
 /** In ms. */
 export const pointerTimes = {
@@ -37,14 +45,33 @@ export const pointerTimes = {
 export type PointerTimes = typeof pointerTimes
 
 /** `pending`: not known yet. */
-export type PointerHealth = "pending" | "good" | { readonly reason: string }
+export type PointerHealth = "pending" | "good" | { readonly reason: string; readonly isElsewhere?: true }
 
 export interface KeeperOptions {
   readonly config: ResourceConfig
   readonly pointer: Pointer
   readonly context: PointerContext
   readonly times: PointerTimes
+  /** Left out if the provider has no request limit. */
+  readonly allowance?: Allowance | undefined
   readonly changed: () => void
+}
+
+/** What the status says about the other nodes of the service. */
+export interface Others {
+  /** See `Attempt`. */
+  readonly isUnrivalled: boolean
+  /** The other node or site that runs the service. */
+  readonly owner: string | undefined
+  /** Another node fails to set or to probe a pointer. */
+  readonly isFailing: boolean
+}
+
+interface VerbFailure {
+  readonly reason: string
+  /** The verb reached its time limit, so it may have taken effect. */
+  readonly isLate?: boolean
+  readonly isElsewhere?: boolean
 }
 
 /** The work for one activation. */
@@ -59,10 +86,16 @@ interface Duty {
   doubt: NodeJS.Timeout | undefined
   standing: "pending" | "good" | "wrong"
   reason: string
+  /** A `set` has succeeded or timed out, so the pointer may be right although the next one fails. */
+  mayBeSet: boolean
+  /** The last check that could read the pointer saw another value. */
+  isElsewhere: boolean
 }
 
 export class PointerKeeper {
   readonly #options: KeeperOptions
+  readonly #copies: CopyWatch | undefined
+  #others: Others | undefined
   #duty: Duty | undefined
   #probe = { due: 0, failures: 0, standing: "pending" as PointerHealth }
   #missing: string | undefined
@@ -76,6 +109,14 @@ export class PointerKeeper {
     this.#options = options
     if (options.pointer.probe === undefined) this.#probe = { due: Infinity, failures: 0, standing: "good" }
     this.#missing = options.pointer.precheck?.()
+    const {
+      pointer: { staleCopies: find },
+      config,
+      times,
+      changed,
+    } = options
+    this.#copies =
+      find && new CopyWatch({ find, interval: config.monitorInterval, grace: times.wrongAfter, changed })
     this.#wakeIn(0)
   }
 
@@ -83,12 +124,27 @@ export class PointerKeeper {
     return this.#options.config
   }
 
+  /** Describes the copies of the pointer that do not follow it. */
+  get lag(): string | undefined {
+    return this.#copies?.lag
+  }
+
+  see(others: Others): void {
+    const before = this.#others
+    this.#others = others
+    if (others.owner !== undefined) this.#options.allowance?.renew()
+    if (others.owner !== before?.owner) this.#copies?.lookSoon()
+    // The cause may affect this node too, and the forecast depends on that.
+    if (others.isFailing && !before?.isFailing && this.#options.pointer.probe) this.#probe.due = 0
+    if (others.isUnrivalled && !before?.isUnrivalled && this.#duty?.verb === "set") this.#duty.due = 0
+  }
+
   /** Whether this node is known to be in the state, and why. */
   standing(state: PointerState): PointerHealth {
     if (state === "unable")
       return this.#missing === undefined ? this.#probe.standing : { reason: this.#missing }
-    const { standing = "pending", reason = "" } = this.#duty ?? {}
-    return standing === "wrong" ? { reason } : standing
+    const { standing = "pending", reason = "", isElsewhere } = this.#duty ?? {}
+    return standing === "wrong" ? { reason, ...(isElsewhere && { isElsewhere }) } : standing
   }
 
   /** `isResumed`: a previous control process began the activation, and may have set the pointer. */
@@ -96,10 +152,13 @@ export class PointerKeeper {
     if (this.#duty?.right.epoch === epoch) return
     this.#endDuty()
     const now = clock()
+    const wasSet = isResumed && this.#recordedEpoch() === epoch
     this.#duty = {
       // Only the lease file grants the right.
       right: { epoch, deadline: adjustedInstant(0) },
-      verb: isResumed && this.#recordedEpoch() === epoch ? "check" : "set",
+      verb: wasSet ? "check" : "set",
+      mayBeSet: wasSet,
+      isElsewhere: false,
       began: now,
       due: now,
       failures: { set: 0, check: 0 },
@@ -126,6 +185,7 @@ export class PointerKeeper {
     this.#isClosed = true
     this.#verb?.abort()
     clearTimeout(this.#timer)
+    this.#copies?.close()
     this.#options.pointer.close?.()
     this.#options.context.close()
   }
@@ -162,25 +222,67 @@ export class PointerKeeper {
   }
 
   async #attempt(duty: Duty): Promise<void> {
-    const { config, pointer, context, times } = this.#options
-    const { verb, right } = duty
-    const hasLease = (): boolean => monotonicNow() < context.rightUntil(right)
-    if (!hasLease()) {
+    const { times } = this.#options
+    if (!this.#hasLease(duty)) {
       if (duty.failures.set + duty.failures.check === 0) duty.reason = noLease
       duty.due = clock() + times.leasePoll
       return
     }
+    const { verb } = duty
+    const wait = this.#waitFor(verb === "check" && duty.doubt !== undefined ? "confirm" : verb)
+    if (wait > 0) {
+      if (duty.failures.set + duty.failures.check === 0)
+        duty.reason = "waiting, to stay within the provider's request limit"
+      duty.due = clock() + wait
+      return
+    }
+    let failure = await this.#runVerb(duty, verb)
+    if (verb === "set" && failure !== undefined && (await this.#isRightAnyway(duty))) {
+      failure = undefined
+      duty.verb = "check"
+      duty.failures.set = 0
+    }
+    if (duty !== this.#duty) return
+    const delay = failure === undefined ? this.#succeeded(duty) : this.#failed(duty, failure.reason)
+    duty.due = clock() + delay
+  }
+
+  /** A failed `set` does not show where the pointer leads. */
+  async #isRightAnyway(duty: Duty): Promise<boolean> {
+    if (duty !== this.#duty || !duty.mayBeSet || !this.#hasLease(duty)) return false
+    if (clock() < this.#pause.until || this.#waitFor("confirm") > 0) return false
+    return (await this.#runVerb(duty, "check")) === undefined
+  }
+
+  #hasLease({ right }: Duty): boolean {
+    return monotonicNow() < this.#options.context.rightUntil(right)
+  }
+
+  /** The time until the budget allows the errand. If there is none, the errand is charged. */
+  #waitFor(errand: Errand): number {
+    const now = clock()
+    return (this.#options.allowance?.turnOf(errand, now) ?? now) - now
+  }
+
+  async #runVerb(duty: Duty, verb: Duty["verb"]): Promise<VerbFailure | undefined> {
+    const { config, pointer } = this.#options
     const timeLimit = verb === "set" ? config.startTimeout : config.monitorTimeout
     const failure = await this.#run(timeLimit, (signal) => {
       const requireLease: Attempt["requireLease"] = () => {
         signal.throwIfAborted()
-        if (!hasLease()) throw new NotBegun(noLease)
+        if (!this.#hasLease(duty)) throw new NotBegun(noLease)
       }
-      return pointer[verb]({ right, signal, requireLease })
+      return pointer[verb]({
+        right: duty.right,
+        signal,
+        requireLease,
+        isUnrivalled: this.#others?.isUnrivalled === true,
+      })
     })
-    if (duty !== this.#duty) return
-    const delay = failure === undefined ? this.#succeeded(duty) : this.#failed(duty, failure)
-    duty.due = clock() + delay
+    if (failure === undefined || failure.isLate) duty.mayBeSet = true
+    if (verb === "check" && (failure === undefined || failure.isElsewhere))
+      duty.isElsewhere = failure !== undefined
+    return failure
   }
 
   /** Returns the delay until the next verb. Only a check confirms a pointer, because `set` may be ignored. */
@@ -191,6 +293,7 @@ export class PointerKeeper {
     if (duty.verb === "set") {
       context.log("the pointer was set")
       this.#recordEpoch(duty.right.epoch)
+      this.#copies?.lookSoon()
       duty.verb = "check"
       // This node has just shown its access, so an earlier failure of the probe is probably out of date.
       if (this.#probe.failures > 0) this.#probe.due = 0
@@ -229,21 +332,30 @@ export class PointerKeeper {
   async #runProbe(): Promise<void> {
     const { config, pointer, context, times } = this.#options
     const duty = this.#duty
+    const wait = this.#waitFor("probe")
+    if (wait > 0) {
+      this.#probe.due = clock() + wait
+      return
+    }
     const failure = await this.#run(config.startTimeout, async (signal) => await pointer.probe?.(signal))
     if (duty !== this.#duty || this.#isClosed) return
     if (failure === undefined) {
-      this.#probe = { due: clock() + times.probeInterval, failures: 0, standing: "good" }
+      const interval = Math.min(pointer.probeInterval ?? Infinity, times.probeInterval)
+      this.#probe = { due: clock() + interval, failures: 0, standing: "good" }
       return
     }
-    context.log(`this node could not set the pointer: ${failure}`)
+    context.log(`this node could not set the pointer: ${failure.reason}`)
     const failures = this.#probe.failures + 1
     const isReported = failures > 1 || clock() < this.#pause.until
-    const standing = isReported ? { reason: failure } : this.#probe.standing
+    const standing = isReported ? { reason: failure.reason } : this.#probe.standing
     this.#probe = { due: clock() + this.#backoff(failures, times.probeRetryMax), failures, standing }
   }
 
   /** Returns why the verb failed. A verb that ignores its signal is abandoned. */
-  async #run(timeLimit: Millis, verb: (signal: AbortSignal) => Promise<void>): Promise<string | undefined> {
+  async #run(
+    timeLimit: Millis,
+    verb: (signal: AbortSignal) => Promise<void>,
+  ): Promise<VerbFailure | undefined> {
     const { times } = this.#options
     const controller = new AbortController()
     const abandoned = Promise.withResolvers<never>()
@@ -262,10 +374,13 @@ export class PointerKeeper {
       await Promise.race([verb(controller.signal), abandoned.promise])
       return undefined
     } catch (cause) {
-      if (!(cause instanceof RetryLater)) return isLate ? endings.unanswered(timeLimit) : reasonOf(cause)
+      if (!(cause instanceof RetryLater)) {
+        const reason = isLate ? endings.unanswered(timeLimit) : reasonOf(cause)
+        return { reason, isLate, isElsewhere: cause instanceof PointsElsewhere }
+      }
       const pause = Math.min(cause.after || 0, times.pauseMax)
       this.#pause = { until: clock() + pause, reason: cause.message }
-      return cause.message
+      return { reason: cause.message }
     } finally {
       clearTimeout(timer)
       this.#verb = undefined

@@ -26,6 +26,7 @@ import { abandonedServices, activationPath, readActivation } from "./activation-
 import { clusterHostsOf } from "./cluster-hosts.ts"
 import { dependentsFirst, hasActiveDependent } from "./dependents.ts"
 import { Isolation, type IsolationOptions } from "./isolation.ts"
+import { PointerBudgets } from "./pointer-budget.ts"
 import { readDefinitions, writeDefinitions } from "./replaced/definitions-file.ts"
 import { OldServices } from "./replaced/old-services.ts"
 import { keepProofsOf } from "./sequence/monitor-proof.ts"
@@ -56,6 +57,7 @@ export class ServiceRunners {
   readonly #inherited: ClusterConfig
   /** Changes are applied one at a time. */
   #changes: Promise<void> = Promise.resolve()
+  readonly #pointerBudgets = new PointerBudgets(() => this.#config)
 
   constructor(options: RunnersOptions, command: IsolationOptions["command"]) {
     this.isolation = new Isolation({
@@ -261,6 +263,9 @@ export class ServiceRunners {
       site: node.site,
       nodes: () => this.#config.nodes,
       nodeResources: () => this.#nodeResources(),
+      servicePointers: () =>
+        viewOf(this.#config, node.id).services.find(({ name }) => name === service.name)?.pointers ?? [],
+      pointerBudgets: this.#pointerBudgets,
       isolation: (on) => this.isolation.obstacle(service.name, on),
       isClusterAddress: (address) =>
         stateDirectory !== undefined && isClusterAddress(stateDirectory, address),

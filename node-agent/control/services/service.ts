@@ -31,6 +31,7 @@ import { type ActivationPhase, readActivation, removeActivation, writeActivation
 import { isDrained } from "./drain.ts"
 import { inTurn } from "./first-checks.ts"
 import { Monitors } from "./monitors.ts"
+import type { PointerBudgets } from "./pointer-budget.ts"
 import type { PointerTimes } from "./pointer-keeper.ts"
 import { Pointers } from "./pointers.ts"
 import { Prechecks } from "./prechecks.ts"
@@ -52,6 +53,7 @@ export interface ServiceOptions extends Omit<ServiceContext, "service" | "servic
   readonly isInherited?: boolean
   /** Tests shorten them. */
   readonly pointerTimes?: PointerTimes
+  readonly pointerBudgets?: PointerBudgets
 }
 
 interface StartFailure {
@@ -115,6 +117,7 @@ export class ServiceRunner {
       contextOf: (config) => ({ ...contextOf(config), cluster, resources: service.resources }),
       emit: options.emit,
       times: options.pointerTimes,
+      budgets: options.pointerBudgets,
     })
     const hasCompanions = "onlyWith" in service && service.onlyWith !== undefined
     for (const config of service.resources) {
@@ -244,6 +247,7 @@ export class ServiceRunner {
 
   see(status: NodeStatus): void {
     this.#notifier.see(status)
+    this.pointers.see(status)
     for (const resource of this.#resources) resource.see?.(status)
   }
 

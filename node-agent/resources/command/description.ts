@@ -1,7 +1,8 @@
 /** A resource that is started, stopped and checked by the operator's own commands. */
 
 import { softwareOf } from "../../../protocol/configuration/checks/software.ts"
-import { type ConfigOf, describeKind, pointerKey } from "../../../protocol/configuration/kind.ts"
+import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
+import { checkPointerKeys, pointerKeys } from "../../../protocol/configuration/pointer-keys.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import {
   has,
@@ -61,7 +62,7 @@ export const command = describeKind({
       {},
       "Additional environment variables for these programs.",
     ).with({ isSecret: true }),
-    pointer: pointerKey,
+    ...pointerKeys,
   },
   since: 2,
   endsWith: "node",
@@ -91,6 +92,7 @@ export const command = describeKind({
   storage: ({ start: [program = ""] }) => storageByName(program.split("/").findLast(Boolean) ?? ""),
   dataDirectories: () => [],
   check({ table, pointer, notify }) {
+    checkPointerKeys(table, pointer)
     for (const key of notify === true ? ["monitor"] : ["fault", "shutdown"])
       if (has(table, key))
         refuse(table, key, `found ${notify ? "with" : "without"} notify = true, expected none [S43]`)

@@ -6,7 +6,7 @@
 import { endings } from "../../../protocol/public-phrases.ts"
 import { kindOf } from "../kinds.ts"
 import { missingProgram, type ProgramAction, ProgramResource, type Programs } from "../program.ts"
-import { programPointer } from "../program-pointer.ts"
+import { probeNotes, programPointer, programQuota } from "../program-pointer.ts"
 import type { Driver, Finding, PointerDriver } from "../resource.ts"
 import type { CommandResource } from "./description.ts"
 import { notifyResource } from "./notify.ts"
@@ -19,10 +19,11 @@ export const commandDriver: Driver<CommandResource> & PointerDriver<CommandResou
       ? notifyResource(config, programsOf(config), context)
       : new ProgramResource(config, programsOf(config), context),
   pointer: (config, context) => programPointer(config, programsOf(config), context),
+  quota: (config) => programQuota(config, config.start[0] ?? ""),
   replica: (config, context) => new CommandReplica(config, context),
   async checkMachine(config, service) {
-    const { start, stop, monitor, replica, fault, shutdown } = config
-    const lines = [start, stop, monitor, replica, fault, shutdown].filter((line) => line !== undefined)
+    const { start, stop, monitor, replica, fault, shutdown, probe } = config
+    const lines = [start, stop, monitor, replica, fault, shutdown, probe].filter((line) => line !== undefined)
     const programs = new Set(lines.map(([program]) => program))
     const problems = [...programs].flatMap((each) => missingProgram(each)?.detail ?? [])
     const hidden = [...new Set(lines.flatMap(wrappedProblems))]
@@ -30,7 +31,11 @@ export const commandDriver: Driver<CommandResource> & PointerDriver<CommandResou
     const mayAppear =
       hidden.length > 0 &&
       service.resources.slice(0, service.resources.indexOf(config)).some((each) => kindOf(each).providesFiles)
-    return mayAppear ? { problems, warnings: hidden } : { problems: [...problems, ...hidden], warnings: [] }
+    const found = mayAppear
+      ? { problems, warnings: hidden }
+      : { problems: [...problems, ...hidden], warnings: [] }
+    const changes = probeNotes(config)
+    return changes.length > 0 ? { ...found, changes } : found
   },
 }
 

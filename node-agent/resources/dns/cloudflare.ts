@@ -10,9 +10,9 @@ import { after, millis } from "../../../protocol/units.ts"
 import { readSecretLine } from "../../host/files/key.ts"
 import { type HttpAnswer, HttpClient } from "../../host/http/http-post.ts"
 import { monotonicNow, wallNow } from "../../host/kernel/clock.ts"
-import { RetryLater } from "../pointer.ts"
-import { cloudflareApi, type DnsResource } from "./description.ts"
-import { markerName, markerText, parseMarker, strayProblem } from "./marker.ts"
+import { type Quota, RetryLater } from "../pointer.ts"
+import { cloudflareApi, type DnsResource, markerName } from "./description.ts"
+import { markerText, parseMarker, strayProblem } from "./marker.ts"
 import { addressTypes, aliasProblem, quoted, type Reading, typeOf, type Wanted, type Zone } from "./zone.ts"
 
 const envelope = v.object({
@@ -40,6 +40,11 @@ const conflicts = [noSuchRecord, 81057, 81058]
 /** In seconds. Cloudflare blocks all calls for five minutes once the limit is exceeded. */
 const pauses = { rateLimit: 300, max: 3_600 }
 const markerTtl = 60
+
+/** The limit is for each user, whatever the zone or the token. */
+export function cloudflareQuota({ cloudflareUrl: provider = cloudflareApi }: DnsResource): Quota {
+  return { provider, requests: 1_200, period: millis(300_000), costs: { set: 3, check: 2, probe: 3 } }
+}
 
 interface Request {
   readonly method: string

@@ -15,7 +15,14 @@ import {
   type Value,
   withDerivedDefault,
 } from "../../../protocol/configuration/schema.ts"
-import { address, filePath, integer, pattern, witnessUrl } from "../../../protocol/configuration/values.ts"
+import {
+  address,
+  filePath,
+  integer,
+  pattern,
+  plainName,
+  witnessUrl,
+} from "../../../protocol/configuration/values.ts"
 import { millis } from "../../../protocol/units.ts"
 
 export type DnsResource = ConfigOf<typeof dns>
@@ -28,16 +35,31 @@ const ttls = { default: 10, cloudflare: 60, cloudflareMin: 30 }
 /** Leaves room for the marker's label within the 253 characters of a name. */
 const nameMax = 241
 
+/** A wildcard's marker must differ from that of its parent, and some providers allow `*` only in front. */
+export function markerName(record: string): string {
+  return record.startsWith("*.") ? `_quorumbeat-w${record.slice(1)}` : `_quorumbeat.${record}`
+}
+
+const nameRule = `a DNS name of at most ${nameMax} characters, with labels of a-z, 0-9, - and _`
+
 /** No character is special to `dig`, to `nsupdate` or in a URL. */
-const domainName: Value<string> = single(
-  `a DNS name of at most ${nameMax} characters, with labels of a-z, 0-9, - and _`,
-  (found) => {
-    if (typeof found !== "string") return undefined
-    const name = found.replace(/\.$/, "")
-    const isValid = name.length <= nameMax && name.split(".").every((label) => /^\w[\w-]{0,62}$/.test(label))
-    return isValid ? name.toLowerCase() : undefined
-  },
-)
+function parseName(found: unknown): string | undefined {
+  if (typeof found !== "string") return undefined
+  const name = found.replace(/\.$/, "")
+  const isValid = name.length <= nameMax && name.split(".").every((label) => /^\w[\w-]{0,62}$/.test(label))
+  return isValid ? name.toLowerCase() : undefined
+}
+
+const domainName: Value<string> = single(nameRule, parseName)
+
+const isWildcardName = (found: unknown): found is string => typeof found === "string" && /^\*\../.test(found)
+
+const recordName: Value<string> = {
+  ...single(`${nameRule}, or * as the first`, (found) =>
+    isWildcardName(found) ? parseName(found.replace("*", "_"))?.replace("_", "*") : parseName(found),
+  ),
+  addition: (found) => (isWildcardName(found) ? { name: `record = "${found}"`, since: 6 } : undefined),
+}
 
 const hostAddress: Value<string> = single("an IPv4 or IPv6 address of one host, without prefix", (found) => {
   const host = typeof found === "string" ? parseAddress(found) : undefined
@@ -46,9 +68,20 @@ const hostAddress: Value<string> = single("an IPv4 or IPv6 address of one host, 
 
 export const dns = describeKind({
   keys: {
-    record: required("record", domainName, "Name whose A and AAAA records are replaced."),
+    record: required("record", recordName, "Name whose A and AAAA records are replaced."),
     zone: optional("zone", domainName, "Required with `server`: zone that contains the name."),
     server: optional("server", address(53), "Primary name server of the zone, for RFC 2136 updates."),
+    view: optional(
+      "view",
+      plainName,
+      "With `server`: any name for the view that the key selects. Resources with different views may have the same `record`.",
+    ).with({ since: 6 }),
+    secondaries: optional(
+      "secondaries",
+      list("addresses of name servers", { min: 0, max: 16 }, () => address(53)),
+      "With `server`: [secondary servers](../how-to/set-up/clients.md#secondary-servers) that must follow each update.",
+      "those in the zone's NS records",
+    ).with({ since: 6 }),
     cloudflareZone: optional(
       "cloudflare_zone",
       pattern(/^[0-9a-f]{32}$/, "a zone ID of 32 hexadecimal digits"),
@@ -91,11 +124,12 @@ export const dns = describeKind({
   checkTime: ({ monitorTimeout }) => monitorTimeout,
   replicas: undefined,
   // An internal and a public server may both have the name.
-  identities({ record, server, cloudflareZone }) {
+  identities({ record, server, view, cloudflareZone }) {
+    const within = view === undefined ? "" : ` in view ${view}`
     const place = server === undefined ? cloudflareZone : `${server.host} port ${server.port}`
-    return [{ path: ["record"], value: record === undefined ? undefined : `${record} at ${place}` }]
+    return [{ path: ["record"], value: record === undefined ? undefined : `${record} at ${place}${within}` }]
   },
-  tokenStore: ({ record }) => `the TXT record _quorumbeat.${record}`,
+  tokenStore: ({ record }) => `the TXT record ${markerName(record)}`,
   label: ({ record }) => `DNS ${record}`,
   fixedAddresses: ({ addresses }) => addresses,
   storage: () => "none",
@@ -139,7 +173,7 @@ function partsWithSameAddresses(
 
 function checkProvider(table: Table): void {
   if (has(table, "cloudflare_zone")) {
-    for (const key of ["server", "zone"].filter((each) => has(table, each)))
+    for (const key of ["server", "zone", "view", "secondaries"].filter((each) => has(table, each)))
       refuse(
         table,
         key,

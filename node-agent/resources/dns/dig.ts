@@ -1,12 +1,15 @@
 /** Builds the command line of `dig` and reads its output. */
 import { parseAddress } from "../../../protocol/configuration/address.ts"
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
+import type { Millis } from "../../../protocol/units.ts"
 import { type AddressRecord, addressTypes } from "./zone.ts"
 
 export const dig = "/usr/bin/dig"
 
-/** Seconds that a name server has for each answer. */
-export const answerSeconds = 2
+/** Seconds that a server has for an answer. The program gives up just before its time limit, and says why. */
+export function answerSeconds(timeLimit: Millis): number {
+  return Math.max(2, Math.ceil(timeLimit / 1_000) - 1)
+}
 
 export type Lookup = readonly [name: string, type: string]
 
@@ -23,7 +26,12 @@ export interface Response {
 }
 
 /** `-r` ignores ~/.digrc, which could change the output. */
-export function digLine(server: UdpAddress, lookups: readonly Lookup[], keyFile?: string): readonly string[] {
+export function digLine(
+  server: UdpAddress,
+  lookups: readonly Lookup[],
+  timeLimit: Millis,
+  keyFile?: string,
+): readonly string[] {
   return [
     dig,
     "-r",
@@ -32,7 +40,7 @@ export function digLine(server: UdpAddress, lookups: readonly Lookup[], keyFile?
     `@${server.host}`,
     "+tcp",
     "+norecurse",
-    `+time=${answerSeconds}`,
+    `+time=${answerSeconds(timeLimit)}`,
     "+tries=1",
     "+nocmd",
     "+noquestion",

@@ -10,7 +10,7 @@ import { readSecret } from "../../host/files/key.ts"
 import type { DriverContext } from "../context.ts"
 import { missingProgram } from "../program.ts"
 import { failedIn } from "../resource.ts"
-import type { DnsResource } from "./description.ts"
+import { type DnsResource, markerName } from "./description.ts"
 import {
   addressesIn,
   addressLookups,
@@ -22,7 +22,7 @@ import {
   type Response,
   recordsOf,
 } from "./dig.ts"
-import { markerName, markerText, parseMarker, strayProblem } from "./marker.ts"
+import { markerText, parseMarker, strayProblem } from "./marker.ts"
 import { addressTypes, aliasProblem, quoted, type Reading, typeOf, type Wanted, type Zone } from "./zone.ts"
 
 const nsupdate = "/usr/bin/nsupdate"
@@ -88,7 +88,7 @@ export class NameServer implements Zone {
    * prerequisites tell a real record from a wildcard's, which a query cannot.
    */
   async #probe(prerequisites: readonly string[], signal?: AbortSignal): Promise<void> {
-    const { record, monitorTimeout: timeLimit } = this.config
+    const { record, startTimeout: timeLimit } = this.config
     const secret = this.#secret()
     const update = this.#update([
       ...prerequisites,
@@ -109,7 +109,7 @@ export class NameServer implements Zone {
   async lookUp(lookups: readonly Lookup[], signal?: AbortSignal): Promise<readonly Response[]> {
     const { server, secretsFile, zone, monitorTimeout: timeLimit } = this.config
     const secret = this.#secret()
-    const program = digLine(server, lookups, secretsFile)
+    const program = digLine(server, lookups, timeLimit, secretsFile)
     const { stdout, stderr } = await this.#context
       .ask({ verb: "monitor", program, environment: { IDN_DISABLE: "1" }, timeLimit, signal })
       .catch(failedIn(`query to ${this.#title}`))
@@ -150,7 +150,7 @@ export class NameServer implements Zone {
 
   /** A server silently ignores a record that is added to a CNAME, so each update rules one out. */
   #update(lines: readonly string[]): { readonly program: readonly string[]; readonly input: string } {
-    const { server, zone, record, secretsFile } = this.config
+    const { server, zone, record, secretsFile, startTimeout } = this.config
     const input = [
       `server ${server.host} ${server.port}`,
       `zone ${zone}.`,
@@ -160,7 +160,7 @@ export class NameServer implements Zone {
       "send",
       "",
     ].join("\n")
-    return { program: [nsupdate, "-v", "-t", String(answerSeconds), "-k", secretsFile], input }
+    return { program: [nsupdate, "-v", "-t", String(answerSeconds(startTimeout)), "-k", secretsFile], input }
   }
 
   #secret(): string {

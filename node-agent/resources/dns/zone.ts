@@ -40,6 +40,15 @@ export const addressTypes = ["A", "AAAA"] as const
 
 export const typeOf = (address: string): string => (address.includes(":") ? "AAAA" : "A")
 
+/** With all that is needed to enter them again. */
+export function recordsText(records: readonly AddressRecord[]): string {
+  const texts = records.map(
+    ({ address, ttl }) =>
+      `${typeOf(address)} ${oneLine(address)} (${ttl === undefined ? "proxied" : `TTL ${ttl}`})`,
+  )
+  return texts.sort().join(", ")
+}
+
 export function aliasProblem(name: string): string {
   return `${name} is a CNAME, so it cannot have other records; delete the CNAME, or use its target as record`
 }

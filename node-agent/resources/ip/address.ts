@@ -27,7 +27,7 @@ import { limitRate } from "./pacing.ts"
 import { rehearse } from "./rehearsal.ts"
 import { capturedRoute, filteredClients } from "./routing.ts"
 
-type IpConfig = ResourceConfig & VirtualIp
+type IpConfig = ResourceConfig & VirtualIp & { readonly pingDuplicates?: boolean | undefined }
 
 /** An address that is removed again within this time was removed on purpose, and is treated as stopped. */
 const restoringInterval = millis(60_000)
@@ -63,7 +63,10 @@ export class IpResource implements Resource {
   constructor(config: IpConfig, context: DriverContext) {
     this.config = config
     this.#context = context
-    this.#duplicates = new Duplicates(config.address)
+    this.#duplicates = new Duplicates(
+      config.address,
+      () => config.pingDuplicates ?? hasProgramPointer(context),
+    )
     this.#holdings = new Holdings(config, context)
     this.#rate = config.announceRate
   }
@@ -397,4 +400,9 @@ async function native(): Promise<Native> {
   const loaded = await loadNative()
   if (loaded.kind === "error") throw new Error(`cannot call the C library: ${loaded.error}`)
   return loaded.value
+}
+
+/** Such a pointer may be what assigns the address in a provider's network. A DNS name never is. */
+function hasProgramPointer({ servicePointers }: DriverContext): boolean {
+  return servicePointers?.().some((pointer) => "pointer" in pointer) === true
 }

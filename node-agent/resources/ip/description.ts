@@ -4,7 +4,7 @@ import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
 import { has, list, optional, refuse, spread } from "../../../protocol/configuration/schema.ts"
-import { deviceName, integer, virtualIp } from "../../../protocol/configuration/values.ts"
+import { deviceName, integer, truth, virtualIp } from "../../../protocol/configuration/values.ts"
 import { millis } from "../../../protocol/units.ts"
 
 export type IpResource = ConfigOf<typeof ip>
@@ -35,6 +35,12 @@ export const ip = describeKind({
       "Most announcements and probes per second on the interface, in frames. The lowest value among an interface's resources applies to all of them.",
       "no limit",
     ).with({ since: 5, liveSince: 5 }),
+    pingDuplicates: optional(
+      "ping_duplicates",
+      truth,
+      "Another machine has the address only if it also answers a ping. For networks that answer ARP from a table.",
+      "true if the service has a `command` or `ocf` pointer",
+    ).with({ since: 6 }),
   },
   since: 2,
   endsWith: "gate",

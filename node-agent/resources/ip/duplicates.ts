@@ -5,6 +5,9 @@
  * node has stopped. This node therefore records which hardware address answers while another node runs the
  * service. A later reply with that hardware address is a duplicate only if the machine answers a ping.
  *
+ * A cloud network answers from a table that changes only when the new owner sets its pointer, after the
+ * start. There, every reply is tested with a ping.
+ *
  * A node that expects a start probes early, so that the wait overlaps the old owner's lease or stop.
  */
 import { type AdjustedInstant, after, elapsed, type Millis, millis } from "../../../protocol/units.ts"
@@ -48,6 +51,7 @@ interface EarlyProbe {
 
 export class Duplicates {
   readonly #address: string
+  readonly #pingsAll: () => boolean
   /** The hardware address with which each node last ran the service. */
   readonly #owners = new Map<string, string>()
   #latest = { epoch: "", statuses: 0, isKnown: false }
@@ -55,7 +59,8 @@ export class Duplicates {
   #early: EarlyProbe | undefined
   #repeat: NodeJS.Timeout | undefined
 
-  constructor(address: string) {
+  constructor(address: string, pingsAll = () => false) {
+    this.#pingsAll = pingsAll
     this.#address = address
   }
 
@@ -119,7 +124,7 @@ export class Duplicates {
     const claimants = await answersTo(neighbours, probeTimeout, { purpose: "start", isCancelled })
     if (isCancelled()) return undefined
     const foreign = claimants.find((each) => !known.includes(each))
-    if (foreign !== undefined) return foreign
+    if (foreign !== undefined && !this.#pingsAll()) return foreign
     for (const claimant of claimants)
       if (!isCancelled() && !(await neighbours.isSilent(claimant, pingTimeout))) return claimant
     return undefined

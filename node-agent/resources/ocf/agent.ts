@@ -72,9 +72,11 @@ export class OcfAgent extends ProgramResource {
 
 /** Doubtful parameters are reported in advance. They do not prevent an attempt, which can do no harm. */
 export function ocfPointer(config: OcfResource, context: DriverContext, root = ocfRoot): Pointer {
+  const pointer = programPointer(config, programsOf(config, context, root), context)
   return {
-    ...programPointer(config, programsOf(config, context, root), context),
-    async probe() {
+    ...pointer,
+    async probe(signal) {
+      await pointer.probe?.(signal)
       const doubts = doubtsIn(config, await readOcfMetadata(config.agent, root))
       if (doubts.length > 0) throw new Error(doubts.join("; "))
     },

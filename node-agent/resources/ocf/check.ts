@@ -9,6 +9,7 @@ import { millis } from "../../../protocol/units.ts"
 import { ask } from "../../host/programs/query.ts"
 import { canRun, interpreterProblem } from "../interpreter.ts"
 import { kindOf } from "../kinds.ts"
+import { probeNotes } from "../program-pointer.ts"
 import type { MachineCheck } from "../resource.ts"
 import { describeStatus, exitReason, ocfVariables } from "./agent.ts"
 import type { OcfResource } from "./description.ts"
@@ -37,10 +38,11 @@ export async function checkOcf(
   const isReplicated = service.replicas === true && service.resources[0] === config
   const { short, notes } = checkTimeouts(config, metadata, !isReplicated && config.pointer !== true)
   const { problems, warnings } = await checkParameters(config, service, metadata, root)
+  const changes = [...notes, ...probeNotes(config)]
   return {
     problems,
     warnings: [...doubts, ...warnings, ...short],
-    ...(notes.length > 0 && { changes: notes }),
+    ...(changes.length > 0 && { changes }),
   }
 }
 

@@ -1,7 +1,8 @@
 /** An Open Cluster Framework (OCF) resource agent. It gets its parameters as OCF_RESKEY_*. */
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
-import { type ConfigOf, describeKind, pointerKey } from "../../../protocol/configuration/kind.ts"
+import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
+import { checkPointerKeys, pointerKeys } from "../../../protocol/configuration/pointer-keys.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import {
   optional,
@@ -79,7 +80,7 @@ export const ocf = describeKind({
       0,
       "`OCF_CHECK_LEVEL` for checks of the running resource, usually 0, 10 or 20.",
     ).with({ since: 5 }),
-    pointer: pointerKey,
+    ...pointerKeys,
   },
   since: 2,
   endsWith: "node",
@@ -113,7 +114,8 @@ export const ocf = describeKind({
     return storage === "exclusive-disk" && sharedFileSystems.test(fstype) ? "data" : storage
   },
   dataDirectories: () => [],
-  check({ agent }, { table, isReplicated, siteCount, nodeCount, proof }) {
+  check({ agent, pointer, table: own }, { table, isReplicated, siteCount, nodeCount, proof }) {
+    checkPointerKeys(own, pointer)
     if (!isReplicated) return
     // These replicas cannot follow a primary at another site, which has a different address there.
     if (siteCount > 1)

@@ -3,15 +3,16 @@
 import { execFileSync } from "node:child_process"
 import { once } from "node:events"
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
-import { type AddressInfo, createServer } from "node:net"
+import { type AddressInfo, connect, createServer } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
 import { siteId } from "../../../protocol/units.ts"
 import { Bind, writeKey } from "../../support/dns/bind.ts"
 import { drivenName } from "../../support/dns/driven-name.ts"
 import { Relay, responseCodes } from "../../support/dns/relay.ts"
-import { rightOf } from "../../support/driver-context.ts"
+import { rightOf, signal } from "../../support/driver-context.ts"
 
 const folder = mkdtempSync(join(tmpdir(), "quorumbeat-dns-"))
 const place = { folder, address: "127.0.0.1" }
@@ -133,6 +134,33 @@ it.each(["web.wild.lab", "web.aliases.lab"])("is not misled by a wildcard: %s", 
   expect([await name.probe(), await name.set("1.0"), await name.check("1.0")]).toEqual(["ok", "ok", "ok"])
 })
 
+it("a wildcard and its parent have markers of their own", async () => {
+  const wildcard = owner("*.apps.lab", north)
+  expect(await owner("apps.lab", south).set("5.0")).toBe("ok")
+  expect([await wildcard.probe(), await wildcard.set("1.0"), await wildcard.check("1.0")]).toEqual([
+    "ok",
+    "ok",
+    "ok",
+  ])
+  expect([bind.values("shop.apps.lab", "A"), bind.values("apps.lab", "A")]).toEqual([[north], [south]])
+})
+
+it("an update may take as long as start_timeout_ms allows", async () => {
+  const server = createServer((client) => {
+    client.on("error", () => undefined)
+    client.once("data", async (query: Buffer) => {
+      if (query.includes("epoch=")) await sleep(3_000)
+      const upstream = connect(53, bind.address).on("error", () => undefined)
+      upstream.write(query)
+      client.pipe(upstream).pipe(client)
+    })
+  })
+  onTestFinished(() => void server.close())
+  await once(server.listen(0, "127.0.0.1"), "listening")
+  const name = owner("slow.lab", north, { server: `127.0.0.1:${(server.address() as AddressInfo).port}` })
+  expect(await name.set("1.0")).toBe("ok")
+})
+
 it("needs no permission beyond the name and its marker", async () => {
   const name = owner("narrow.lab", north, { secrets_file: bind.weakKeyFile })
   expect([await name.probe(), await name.set("1.0"), await name.check("1.0")]).toEqual(["ok", "ok", "ok"])
@@ -240,7 +268,7 @@ describe("doctor", () => {
     ])
   })
 
-  it("warns of a secondary server with another answer, or with none", async () => {
+  it("[DN6] warns of a secondary server with another answer, or with none", async () => {
     // BIND listens only on addresses that an interface has.
     execFileSync("ip", ["address", "add", "127.0.0.2/8", "dev", "lo"])
     const stale = new Bind({
@@ -256,7 +284,16 @@ describe("doctor", () => {
     expect((await name.doctor()).warnings.join()).toContain(
       `ns2.lab has ${south} for doctor.lab, but the primary has ${north}`,
     )
+    const staleFor = (address: string, keys = {}) =>
+      owner("doctor.lab", address, keys).pointer.staleCopies?.(signal)
+    expect(await staleFor(north)).toContain(`ns2.lab has ${south}`)
+    expect(await staleFor(north, { secondaries: ["127.0.0.2"] })).toContain(`127.0.0.2:53 has ${south}`)
+    expect(await staleFor(north, { secondaries: [] })).toBeUndefined()
     stale.update("delete doctor.lab A", `add doctor.lab 10 A ${north}`)
+    expect(await staleFor(north), "clients reach this node").toBeUndefined()
+    expect(await staleFor(south)).toContain("ns2.lab has missed the last update")
+    stale.update(`add _quorumbeat.doctor.lab 10 TXT ${marker("1.0")}`)
+    expect(await staleFor(south)).toBeUndefined()
     expect((await name.doctor()).warnings).toEqual([])
     await stale.stop()
     expect((await name.doctor()).warnings.join()).toContain("ns2.lab gives no answer")

@@ -80,7 +80,15 @@ it("[DN3] an update of the old owner is delayed until after the takeover", async
 it("the name server is away for a minute: the service moves and runs undisturbed, and the name follows later", async () => {
   await bind.stop()
   const back = now() + 60_000
-  const words = ["ticket", "move", "main", other.node.site, "--runtime-dir", owner.node.runtimeDirectory]
+  const words = [
+    "ticket",
+    "move",
+    "main",
+    other.node.site,
+    "--force",
+    "--runtime-dir",
+    owner.node.runtimeDirectory,
+  ]
   await lab.cluster.quorumbeat(...words)
   const { sent } = await waitFor({ what: "the service runs", limit }, () =>
     answers(began).find(({ node }) => node === other.name),
@@ -135,7 +143,7 @@ it("neither key nor token appears in a log, status, report, difference or flight
   writeFileSync(next, readFileSync(configFile, "utf8").replace("version = 1", "version = 2") + added)
   const printed = [await quorumbeat(owner, "config", "apply", next, "--yes")]
   expect(printed[0]).toContain("public")
-  await verdictWith(owner, /pointer public is not set: .*HTTP 403: Authentication error for \*\*\*/)
+  await verdictWith(owner, /pointer public is not confirmed: .*HTTP 403: Authentication error for \*\*\*/)
   expect(epoch(), "the change restarts nothing").toBe(firstEpoch)
   const files = ["--config", configFile, "--node", owner.name, "--state-dir", owner.node.stateDirectory]
   const credential = ["--credential-file", credentialFile]

@@ -69,3 +69,12 @@ it("the owner loses its power, and the other node of its site takes over", async
   await lab.cluster.turnOff(owner.name)
   await lab.served([lab.neighbour(owner)])
 })
+
+it("BIRD stops sending BFD on the owner, and the routed address moves to a node on which it works", async () => {
+  const owner = lab.agent(lab.owners("routed").at(-1) ?? "")
+  owner.machine.run("birdc", "disable", "bfd1")
+  await expect.poll(() => lab.owners("routed").at(-1), { timeout: 90_000 }).toBe(lab.neighbour(owner).name)
+  expect((await owner.complaints()).join()).toContain("bird")
+  owner.machine.run("birdc", "enable", "bfd1")
+  await lab.cluster.healthy(90_000)
+})

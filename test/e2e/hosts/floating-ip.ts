@@ -21,7 +21,7 @@ interface Assignment {
 
 class MockApi {
   /** `slow`: assignments are held until the test applies them. */
-  mode: "up" | "slow" | "down" = "up"
+  mode: "up" | "slow" | "down" | "read-only" = "up"
   holder: string | undefined
   readonly held: Assignment[] = []
   readonly server = createServer((request, response) => void this.#answer(request, response))
@@ -35,8 +35,12 @@ class MockApi {
     const action = { id: 1, command: "assign_floating_ip", status: "success", progress: 100 }
     if (request.headers.authorization !== `Bearer ${token}`) return refuse(401, "unauthorized")
     if (this.mode === "down") return refuse(503, "unavailable")
+    if (this.mode === "read-only" && request.method !== "GET") return refuse(403, "token_readonly")
     switch (pathname) {
       case "/floating_ips/4711":
+        // The probe must change nothing.
+        if (request.method === "PUT" && JSON.stringify(await json(request)) !== "{}")
+          return refuse(400, "invalid_input")
         return send(200, {
           floating_ip: { id: 4711, ip: "203.0.113.7", type: "ipv4", server: idOf(this.holder) },
         })
@@ -64,7 +68,7 @@ class MockApi {
   }
 }
 
-export function useFloatingIp(name: string) {
+export function useFloatingIp(name: string, hasProbe = false) {
   const api = new MockApi()
   beforeAll(() => once(api.server.listen(0, "127.0.0.1"), "listening").then(() => undefined))
   afterAll(() => void api.server.close().closeAllConnections())
@@ -86,13 +90,14 @@ export function useFloatingIp(name: string) {
     writeFileSync(program, /#!\/bin\/sh[^`]*/.exec(recipe)?.[0] ?? "", { mode: 0o755 })
     writeFileSync(tokenFile, token)
     const endpoint = `http://127.0.0.1:${(api.server.address() as AddressInfo).port}`
+    const probe = hasProbe ? `probe = ["${program}", "may-assign"]\nmonitor_interval_ms = 1000\n` : ""
     return `[[service.resource]]
 kind = "command"
 name = "hetzner"
 pointer = true
 start = ["${program}", "assign"]
 monitor = ["${program}", "is-here"]
-start_timeout_ms = 120000
+${probe}start_timeout_ms = 120000
 environment = { FLOATING_IP = "4711", TOKEN_FILE = "${tokenFile}", HCLOUD_ENDPOINT = "${endpoint}" }
 `
   }

@@ -12,14 +12,14 @@ it("[PT7] an outage degrades the status and raises an alert, until the pointer i
     (await lab.presentStatusOf(owner)).events
       .map(({ kind }) => kind)
       .filter((kind) => kind.startsWith("pointer-"))
-  const text = `${other.name}: service ledger runs on ${owner.name}, but pointer hetzner is not set: start: exit status 1`
+  const text = `${other.name}: service ledger runs on ${owner.name}, but pointer hetzner is not confirmed: start: exit status 1`
   const isDegraded = () => expect.poll(() => other.complaints(), { timeout: 3 * timeout }).toEqual([text])
   api.mode = "down"
   await configure(true)
   await isDegraded()
   const { status, output } = await run(other.name, "status")
   expect(status).toBe(1)
-  expect(output).toContain("pointer hetzner is not set")
+  expect(output).toContain("pointer hetzner is not confirmed")
   expect(output).not.toContain(token)
 
   owner.signalControl("SIGKILL")

@@ -122,6 +122,12 @@ describe.each([
     const refusal = `failed duplicate address: ${address} is held by ${hardwareOf("far")}`
     expect(await says("start"), "a stranger behind a firewall").toBe(refusal)
     expect(await says("prepared start"), "a stranger behind a firewall").toBe(refusal)
+    const inCloud = await driver(address, prefix, "eth0")
+    await inCloud.says("pointer dns")
+    expect(await inCloud.says("start")).toBe(refusal)
+    await inCloud.says("pointer command")
+    expect(await inCloud.says("start"), "a table that only the pointer changes").toMatch(/^started/)
+    expect(await inCloud.says("stop")).toBe("stopped")
     await waitFor({ what: "a start", limit: 10_000, interval: 50 }, async () => {
       await says("elsewhere")
       return (await says("start")).startsWith("started") || undefined
@@ -132,6 +138,7 @@ describe.each([
     rules("flush ruleset")
     for (const start of ["start", "prepared start"])
       expect(await says(start), "a last owner that still has the address").toBe(refusal)
+    expect(await inCloud.says("start")).toBe(refusal)
   })
 
   it("[G8] without a carrier is failed, and can be removed", async () => {

@@ -52,7 +52,7 @@ test("[PT7] a wrong pointer shows on all nodes until it is repaired, despite new
   const world = started()
   tell(world, 1, "wrong")
   tell(world, 1, "wrong", "API down")
-  const text = `service ledger runs on ${world.core(1).self.name}, but pointer route is not set: API down`
+  const text = `service ledger runs on ${world.core(1).self.name}, but pointer route is not confirmed: API down`
   for (const id of [1, 2, 3, 4]) expect(problems(world, id)).toEqual([text])
   expect(metrics(world, 4)).toEqual([1, 0])
   world.loseControl(1)

@@ -24,9 +24,16 @@ export function recipe(text: string): string {
   )
 }
 
-/** The keys and the first resource of the service in the block that contains `text`. */
-export function serviceRecipe(text: string): { readonly keys: Keys; readonly resource: Keys } {
-  const { service } = plainOfText(recipe(text)) as { service: [{ name: string; resource: [Keys] }] }
+/** The keys, the first resource and the checks of the service in the block that contains `text`. */
+export function serviceRecipe(text: string): {
+  readonly keys: Keys
+  readonly resource: Keys
+  readonly checks: readonly Keys[]
+} {
+  const { service, check = [] } = plainOfText(recipe(text)) as {
+    service: [{ name: string; resource: [Keys] }]
+    check?: Keys[]
+  }
   const [{ name: _, resource, ...keys }] = service
-  return { keys, resource: resource[0] }
+  return { keys, resource: resource[0], checks: check }
 }

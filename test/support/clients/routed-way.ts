@@ -9,15 +9,16 @@ export const routerSocket = "router.ctl"
 
 export function routedWay(): Way {
   const { addresses, resources } = siteAddresses(50)
-  const { resource } = serviceRecipe('device = "lo"')
+  const { keys, resource, checks } = serviceRecipe('device = "lo"')
   return {
-    service: { name: "routed", resources: [...resources, resource] },
+    service: { name: "routed", keys, checks, resources: [...resources, resource] },
     port: 81,
     setup: `sysctl -qw net.ipv4.ip_nonlocal_bind=1
 cat >/run/bird.conf <<'END'
 ${recipe("# /etc/bird/bird.conf on a node")}END
 case $(hostname) in b*) sed -i 's/10[.]98[.]1[.]/10.98.2./g' /run/bird.conf ;; esac
-bird -d -c /run/bird.conf -s /run/bird.ctl >>"$0/bird.log" 2>&1 &`,
+mkdir -p /run/bird
+bird -d -c /run/bird.conf >>"$0/bird.log" 2>&1 &`,
     async start(machines, client) {
       // A switch keeps its carrier while any machine is on. So only BFD tells the router that a site is lost.
       for (const { name } of machines.sites) machines.addGuest(`idle-${name}`, name)

@@ -18,6 +18,8 @@ export interface ServicePlan {
   /** Other keys of `[[service]]`. */
   readonly keys?: Keys
   readonly resources: readonly Keys[]
+  /** The `[[check]]` tables that only this service names. */
+  readonly checks?: readonly Keys[]
 }
 
 export interface ClusterSettings {
@@ -85,9 +87,13 @@ export function clusterToml(layout: ClusterLayout, settings: ClusterSettings, ke
   ].join("")
 }
 
-export function serviceTables({ name, keys, resources }: ServicePlan): string {
+export function serviceTables({ name, keys, resources, checks = [] }: ServicePlan): string {
   const tables = resources.map((resource) => table("[[service.resource]]", resource))
-  return [table("[[service]]", { name, ...keys }), ...tables].join("")
+  return [
+    ...checks.map((check) => table("[[check]]", check)),
+    table("[[service]]", { name, ...keys }),
+    ...tables,
+  ].join("")
 }
 
 function nodeTable(node: NodeLayout, hasWan: boolean, keys: PublicKeys): string {

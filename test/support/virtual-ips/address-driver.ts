@@ -1,7 +1,7 @@
 /**
  * A virtual IP with no cluster behind it, for tests: `prepare`, `start`, `prepared start`, `stop`, `monitor`,
  * `precheck`, `elsewhere`, `peer ADDRESS`, `rate FRAMES`, `also ADDRESS` (starts another one),
- * `obstacle`, `duplicate` and `impairment` as lines on standard input, one line of output each.
+ * `pointer KIND` (adds one), `obstacle`, `duplicate` and `impairment` as lines on standard input, one line of output each.
  * Started with the address, the prefix and, if one is configured, the device.
  */
 import "../runner/keep-compiled.ts"
@@ -10,12 +10,14 @@ import type { ClusterHost } from "../../../node-agent/resources/context.ts"
 import { IpResource } from "../../../node-agent/resources/ip/address.ts"
 import { failedCheck, failureOf } from "../../../node-agent/resources/resource.ts"
 import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
+import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, serviceName } from "../../../protocol/units.ts"
 import { contextOf, rightOf, signal } from "../driver-context.ts"
 
 const [address = "", prefix = "", device] = process.argv.slice(2)
 const limit = millis(5_000)
 const peers: ClusterHost[] = []
+const pointers: ResourceConfig[] = []
 const resourceFor = (address: string) =>
   new IpResource(
     {
@@ -29,8 +31,10 @@ const resourceFor = (address: string) =>
       monitorTimeout: limit,
       monitorInterval: limit,
     },
-    contextOf("/nowhere", { service: serviceName("floating"), clusterHosts: () => peers }, (text) =>
-      say(`printed ${text}`),
+    contextOf(
+      "/nowhere",
+      { service: serviceName("floating"), clusterHosts: () => peers, servicePointers: () => pointers },
+      (text) => say(`printed ${text}`),
     ),
   )
 const resource = resourceFor(address)
@@ -41,7 +45,11 @@ function say(text: string): void {
 
 async function obey(line: string): Promise<void> {
   if (line === "prepare") say((await failureOf(resource.prepare())) ?? "prepared")
-  else if (line === "precheck") say((await resource.precheck())?.cause ?? "none")
+  else if (line.startsWith("pointer ")) {
+    const kind = line.slice("pointer ".length)
+    pointers.push({ ...resource.config, kind, ...(kind !== "dns" && { pointer: true }) })
+    say("added")
+  } else if (line === "precheck") say((await resource.precheck())?.cause ?? "none")
   else if (line === "start" || line === "prepared start") {
     if (line !== "start") await resource.prepare()
     const began = performance.now()

@@ -3,6 +3,7 @@ import { once } from "node:events"
 import { writeFileSync } from "node:fs"
 import { type AddressInfo, connect, createServer } from "node:net"
 import { text } from "node:stream/consumers"
+import { setTimeout as sleep } from "node:timers/promises"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { passes, replicaRoleOf } from "../../../node-agent/control/health/paths.ts"
 import { HealthPorts } from "../../../node-agent/control/health/ports.ts"
@@ -147,4 +148,22 @@ it.each([
   const query = new URLSearchParams({ lag })
   expect(passes("/replica", query, replicaRoleOf("n1", [primary, replica]), true)).toBe(expected)
   expect(passes("/replica", query, replicaRoleOf("n1", [replica]), true)).toBe(false)
+})
+
+it.each([
+  ["1", "PROXY TCP4 192.0.2.1 192.0.2.2 4000 8008\r\n"],
+  ["2, without addresses", "\r\n\r\n\0\r\nQUIT\n\x20\0\0\0"],
+  ["2", `\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c${"\n".repeat(12)}`],
+])("[H23] a PROXY header of version %s is skipped, wherever the packets end", async (_, header) => {
+  const { lease, open } = await served()
+  lease(60_000)
+  const bytes = `${header}GET /primary HTTP/1.1\r\n\r\n`
+  for (const cut of [0, 3, 15, header.length, header.length + 5]) {
+    const socket = open().setNoDelay()
+    socket.write(bytes.slice(0, cut))
+    await sleep(20)
+    expect(await text(socket.end(bytes.slice(cut)))).toMatch(/^HTTP\/1.1 200/)
+  }
+  expect(await text(open().end(header.slice(0, -1)))).toBe("")
+  expect(await text(open().end(`PROXY ${"x".repeat(200)}`))).toMatch(/^HTTP\/1.1 400/)
 })

@@ -47,6 +47,12 @@ describe("[PT1] pointers in the file", () => {
     ["with a stop", [address, { ...route, stop: ["/opt/route"] }], {}, "never stopped"],
     ["with a stop timeout", [address, { ...record, stop_timeout_ms: 1_000 }], {}, "never stopped"],
     ["with monitor_failures", [address, { ...route, monitor_failures: 2 }], {}, "after each failed check"],
+    [
+      "that are none, with a probe",
+      [resource("job", { probe: ["/opt/route"] })],
+      {},
+      "without pointer = true",
+    ],
     ["in a clone", [resource("job"), route], { clone: true }, "found in a clone"],
     ["of a kind that cannot be one", [{ ...address, pointer: true }, resource("job")], {}, "unknown key"],
     ["with the name of a resource", [address, { ...route, name: "address" }], {}, "no other resource"],

@@ -13,7 +13,11 @@ import type { RemoteSite } from "../../ticket/state.ts"
 import type { ServiceState } from "../state.ts"
 import { faultOn } from "./reach.ts"
 
-export type PointerFaultStatus = Omit<PointerFault, "isElsewhere"> & { readonly node: string }
+export type PointerFaultStatus = Omit<PointerFault, "isElsewhere"> & {
+  readonly node: string
+  /** For `wrong`: the pointer is not known to lead elsewhere. */
+  readonly may_be_set?: true
+}
 
 /** For the coordinator's heartbeat. Wrong pointers come first, because entries may be dropped. */
 export function pointerEntries({ config, view }: ServiceState): readonly PointerEntry[] {
@@ -53,8 +57,9 @@ export function reachStatus(node: ServiceState, { service: name, assignment }: S
   const faults = service.nodes.flatMap((id) => {
     const fault = faultOn(node, service, id)
     if (fault === undefined) return []
-    const { state, pointer, reason, cause } = fault
-    return [{ node: nameOf(node, id), state, pointer, reason, ...(cause && { cause }) }]
+    const { state, pointer, reason, cause, isElsewhere } = fault
+    const doubt = state === "wrong" && !isElsewhere && { may_be_set: true as const }
+    return [{ node: nameOf(node, id), state, pointer, reason, ...(cause && { cause }), ...doubt }]
   })
   const blocked = faults.filter(({ cause }) => cause === "blocked")
   return {

@@ -30,7 +30,10 @@ import {
 /** With `isJoined`, `service` names several services. */
 type Outage = OfService & { isJoined?: true }
 type Hindered = OfService & OfNode & Detailed & { cause: string }
-type PointerFault = OfService & OfNode & Detailed & Pick<PointerFaultStatus, "pointer" | "cause">
+type PointerFault = OfService &
+  OfNode &
+  Detailed &
+  Pick<PointerFaultStatus, "pointer" | "cause" | "may_be_set">
 
 const outageKinds = ["service-down", "service-blocked", "service-failed", "service-stop-failed"] as const
 type OutageKind = (typeof outageKinds)[number]
@@ -118,8 +121,8 @@ export const serviceProblems = {
   "pointer-wrong": entry<PointerFault>({
     means: "A pointer does not lead to the running service.",
     severity: "critical",
-    text: ({ service, node, pointer, detail }) =>
-      `service ${service} runs on ${node}, but pointer ${pointer} is not set: ${detail}`,
+    text: ({ service, node, pointer, detail, may_be_set }) =>
+      `service ${service} runs on ${node}, but pointer ${pointer} is not ${may_be_set ? "confirmed" : "set"}: ${detail}`,
     fix: pointerAdvice,
     paging: pagesForService("pointer-wrong"),
   }),

@@ -10,7 +10,7 @@ export function pointerProblems({
   unreachable = [],
 }: NodeStatus["services"][number]): readonly Problem[] {
   return [
-    ...pointer_faults.map(({ node, state, pointer, reason, cause }) => {
+    ...pointer_faults.map(({ node, state, pointer, reason, cause, may_be_set }) => {
       const isWrong = state === "wrong" || (cause === "missing" && node === owner)
       return problemOf({
         code: isWrong ? "pointer-wrong" : "pointer-unable",
@@ -19,6 +19,7 @@ export function pointerProblems({
         pointer,
         detail: reason,
         ...(cause && { cause }),
+        ...(may_be_set && { may_be_set }),
       })
     }),
     ...unreachable.map(({ node, reason }) =>

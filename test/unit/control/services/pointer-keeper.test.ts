@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest"
 import { PointerKeeper, pointerTimes } from "../../../../node-agent/control/services/pointer-keeper.ts"
 import { monotonicNow } from "../../../../node-agent/host/kernel/clock.ts"
 import { createContext } from "../../../../node-agent/resources/context.ts"
-import { type Pointer, RetryLater } from "../../../../node-agent/resources/pointer.ts"
+import { type Pointer, PointsElsewhere, RetryLater } from "../../../../node-agent/resources/pointer.ts"
 import { adjustedInstant, after, elapsed, millis } from "../../../../protocol/units.ts"
 import { ledger, shellResource, temporaryDirectory } from "../fixtures.ts"
 
@@ -94,10 +94,10 @@ it("[PT7] a pointer whose `set` succeeds without effect becomes wrong, and the A
 })
 
 it("[PT3] a verb that hangs is abandoned, even if it ignores its signal", async () => {
-  const { keeper, calls } = keeperOf({ set: never })
+  const { keeper, calls } = keeperOf({ set: never, check: fail("not here") })
   keeper.begin("1", false)
   await pass(31_000)
-  expect(calls).toEqual(["set 0", "set 22"])
+  expect(calls).toEqual(["set 0", "check 21", "set 22"])
   expect(keeper.standing("wrong")).toEqual({ reason: "no answer within 20000 ms" })
 })
 
@@ -204,4 +204,35 @@ it.each([1, 2, 3])("[PT4] seed %i: after late requests, the pointer names the ow
   expect(api.overwrites).toBeGreaterThan(0)
   expect(api.holder).toBe(owner)
   expect(nodes[owner]?.keeper.standing("wrong")).toBe("good")
+})
+
+it("[PT3] a `set` whose answer is lost is confirmed by a check, and not repeated", async () => {
+  const { keeper, calls } = keeperOf({ set: never })
+  keeper.begin("1", false)
+  await pass(90_000)
+  expect([keeper.standing("wrong"), calls.filter((call) => call.startsWith("set"))]).toEqual([
+    "good",
+    ["set 0"],
+  ])
+})
+
+it("[PT7] a pointer that cannot be read is told from one that leads elsewhere", async () => {
+  const { keeper, verbs } = keeperOf({})
+  keeper.begin("1", false)
+  await pass(5_000)
+  Object.assign(verbs, { set: fail("API down"), check: fail("API down") })
+  await pass(40_000)
+  expect(keeper.standing("wrong")).toEqual({ reason: "API down" })
+  verbs.check = () => Promise.reject(new PointsElsewhere("not here"))
+  await pass(40_000)
+  expect(keeper.standing("wrong")).toEqual({ reason: "API down", isElsewhere: true })
+})
+
+it("[PT8] a standby probes when another node fails", async () => {
+  const { keeper, verbs } = keeperOf({ probe: () => Promise.resolve() })
+  await pass(10_000)
+  verbs.probe = fail("API down")
+  keeper.see({ owner: "a2", isUnrivalled: false, isFailing: true })
+  await pass(10_000)
+  expect(keeper.standing("unable")).toEqual({ reason: "API down" })
 })

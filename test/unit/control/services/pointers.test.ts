@@ -1,10 +1,13 @@
 /** Pointers that run real programs, beside their service. */
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { expect, it, onTestFinished } from "vitest"
+import { expect, it, onTestFinished, vi } from "vitest"
 import { LeaseFiles } from "../../../../node-agent/host/files/lease.ts"
+import { commandDriver } from "../../../../node-agent/resources/command/driver.ts"
 import { createContext } from "../../../../node-agent/resources/context.ts"
 import { ocfPointer } from "../../../../node-agent/resources/ocf/agent.ts"
+import type { Pointer } from "../../../../node-agent/resources/pointer.ts"
+import type { NodeStatus } from "../../../../node-agent/status/report/status.ts"
 import { millis } from "../../../../protocol/units.ts"
 import {
   eventually,
@@ -125,4 +128,39 @@ esac`,
   await expect(route.set(attempt)).rejects.toThrow("start: exit status 1, error: throttled")
   await expect(route.check(attempt)).rejects.toThrow("monitor: it does not name this node")
   await expect(route.probe?.(signal)).rejects.toThrow("tabel")
+})
+
+function fakeDriver(verbs: Partial<Pointer>): void {
+  const done = () => Promise.resolve()
+  const spy = vi.spyOn(commandDriver, "pointer").mockReturnValue({ set: done, check: done, ...verbs })
+  onTestFinished(() => spy.mockRestore())
+}
+
+it("[DN6] stale copies make a standby unable, and an owner's pointer wrong only after a confirmation", async () => {
+  let stale: string | undefined = "ns2 lags"
+  fakeDriver({ staleCopies: async () => stale })
+  const { runner, reports } = await running(() => [pointer("name", "exit 0")])
+  runner.pointers.end()
+  await eventually(() => reports("unable").at(-1)?.reason === stale)
+  runner.pointers.begin("1")
+  await eventually(() => reports("wrong").at(-1)?.reason === stale)
+  expect([reports("wrong")[0], reports("unable").at(-1)]).toEqual([undefined, undefined])
+  stale = undefined
+  await eventually(() => reports("wrong").at(-1) === undefined)
+})
+
+it.each([
+  { forced: { node: "a1", here: true } },
+  { sites: [{ state: "silent", heard_ms: 9_000 }] },
+  { peers: [{ site: "a", state: "down" }] },
+  { services: [{ name: ledger, active_site: "b" }] },
+])("[DN2] the owner may have a rival while the status has %j", async (doubt) => {
+  const check = vi.fn<Pointer["check"]>(() => Promise.resolve())
+  fakeDriver({ check })
+  const { runner } = await running(() => [pointer("name", "exit 0")])
+  const calm = { node: { name: "a1", site: "a" }, services: [], sites: [], peers: [] }
+  for (const status of [calm, { ...calm, ...doubt }]) {
+    runner.pointers.see(status as unknown as NodeStatus)
+    await eventually(() => check.mock.lastCall?.[0].isUnrivalled === (status === calm))
+  }
 })

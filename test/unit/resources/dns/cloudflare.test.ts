@@ -121,6 +121,43 @@ it("[DN5] a probe changes nothing, and finds a token that may only read", async 
   expect(api.records).toEqual(before)
 })
 
+it("[DN2] the marker of a forced quorum is replaced once no rival can be left, and no other is", async () => {
+  const isUnrivalled = true
+  await owner([south]).set("9.0")
+  expect(await owner([north]).set("2.0", { isUnrivalled })).toMatch(/lost its state/)
+  await owner([south]).set("1027.1024")
+  expect(await owner([north]).set("2.0")).toMatch(/follows once all nodes are back/)
+  expect(await owner([north]).set("2.0", { isUnrivalled })).toBe("ok")
+  expect(stored()).toEqual([marker("2.0"), north])
+  api.add({
+    name: `_quorumbeat.${record}`,
+    type: "TXT",
+    content: '"cluster=other service=db epoch=2000"',
+    ttl: 1,
+  })
+  expect(await owner([north]).set("3.0", { isUnrivalled })).toMatch(/of cluster other/)
+})
+
+it("[DN7] existing records are shown beforehand, and logged before they are replaced", async () => {
+  api.add({ name: record, type: "A", content: "192.0.2.25", ttl: 300 })
+  api.add({ name: record, type: "AAAA", content: "2001:db8::25", ttl: 1, proxied: true })
+  const old = "A 192.0.2.25 (TTL 300), AAAA 2001:db8::25 (proxied)"
+  const name = owner([north])
+  expect((await name.doctor()).warnings.join()).toContain(old)
+  const held = holdBatch()
+  const set = name.set("1.0")
+  const resume = await held
+  expect(name.logged.join()).toContain(old)
+  resume()
+  expect(await set).toBe("ok")
+  expect((await name.doctor()).warnings).toEqual([])
+})
+
+it("an activation does not repeat a write that has arrived", async () => {
+  for (const name of [owner([north]), owner([north])]) expect(await name.set("1.0")).toBe("ok")
+  expect(api.requests).toEqual(["GET", "GET", "POST", "GET", "GET"])
+})
+
 it("refuses a CNAME", async () => {
   api.add({ name: record, type: "CNAME", content: "other.example.com", ttl: 1 })
   expect(await owner([north]).set("1.0")).toMatch(/is a CNAME/)

@@ -26,7 +26,7 @@ const badNames = [
   'a".example.com',
   "a;.example.com",
 ]
-  .concat(["-f.example.com", "+tcp.example.com", "@a.example.com", "*.example.com", "a\\010.example.com"])
+  .concat(["-f.example.com", "+tcp.example.com", "@a.example.com", "a.*.example.com", "a\\010.example.com"])
   .concat(["a&b=c.example.com", "a..example.com", "\u212a.example.com", "", `${"a".repeat(64)}.example.com`])
   .concat(`${"a.".repeat(116)}example.com`)
 
@@ -59,4 +59,13 @@ it("needs addresses in a service without a virtual IP", () => {
 it("two resources may share a name only at different servers", () => {
   expect(() => serviceWith(ip, name, { ...name, name: "other" })).toThrow("no other resource")
   expect(serviceWith(ip, name, { ...cloudflare, name: "other" })?.pointers).toHaveLength(2)
+})
+
+it("views and wildcards are accepted, and need agents that know them", () => {
+  const newestKey = (...names: readonly object[]) =>
+    clusterConfig({ service: [{ name: "web", resource: [ip, ...names] }] }).newestKey
+  expect(newestKey(name, { ...name, name: "other", view: "inside" })).toEqual({ name: "view", since: 6 })
+  expect(newestKey({ ...name, record: "*.apps.example.com" })?.since).toBe(6)
+  expect(() => newestKey({ ...name, zone: "*.example.com" })).toThrow("expected a DNS name")
+  expect(() => newestKey({ ...cloudflare, view: "inside" })).toThrow("found together with cloudflare_zone")
 })
