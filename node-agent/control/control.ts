@@ -241,6 +241,7 @@ export class Control {
       })
     this.#api.cleanedUp = (service) => {
       this.#services.get(service)?.confirmStopped()
+      this.#services.ports.forget(service)
       for (const { oldServices } of [this.#services, this.#clones]) oldServices.confirmStopped(service)
     }
     this.#api.areDropInsPending = () => this.#services.guards.isBehind

@@ -13,6 +13,7 @@ import { promisify } from "node:util"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { err, ok, type Result, reasonOf, tryOr } from "../../../protocol/result.ts"
+import type { PortFindings } from "../../control/clients/port-watch.ts"
 import { type FirewallSearch, SavedFirewall } from "../../control/firewall/saved-firewall.ts"
 import { ownProgram } from "../../control/start.ts"
 import { type ClockHealth, readClockHealth } from "../../control/time-sync.ts"
@@ -24,6 +25,7 @@ import { packagedWorkerd, tryWorkerd, type WorkerdTrial } from "../../host/witne
 import type { GateTest } from "../../processes/gate-test.ts"
 import { reversePathHere } from "../../resources/ip/check.ts"
 import type { StatusAnswer } from "../../status/report/answer.ts"
+import { askAboutClients } from "../agent-client.ts"
 import type { VoteReport } from "../qnetd/verdict.ts"
 import { findWitness } from "../witness/client.ts"
 import { type ProbedPath, pathsOf, probe } from "./paths.ts"
@@ -60,6 +62,8 @@ export interface Machine {
   /** Runs the gate's packet test in a new network namespace. */
   readonly testGate: () => Promise<GateTest>
   readonly savedFirewall: () => Promise<FirewallSearch>
+  /** What the agent knows about the ports of each service. */
+  readonly servicePorts?: () => Promise<Result<readonly (readonly [string, PortFindings])[], string>>
   readonly isRoot: boolean
   readonly interfaces: readonly RingInterface[]
   readonly stateDirectory: string
@@ -130,6 +134,7 @@ export function machineAt(
     },
     reversePath: reversePathHere,
     askPrimary,
+    ...(known.agent && { servicePorts: () => askAboutClients(runtimeDirectory, { kind: "port-findings" }) }),
     testGate,
     savedFirewall: () => new SavedFirewall(root).search(),
     isRoot: process.getuid?.() === 0,

@@ -9,8 +9,18 @@ export interface Switchover {
   readonly service: string
   readonly from: string
   readonly to: string
-  /** From the last status in which the service was up on `from` to the first in which it was up on `to`. */
+  /** From the last status in which the service was up on `from` until it was up and reachable on `to`. */
   readonly gap_ms: number
+  /** What another node reached. Its `gap_ms` is the longest time without an answer at one port. */
+  readonly client?: {
+    readonly node: string
+    readonly reached: readonly string[]
+    readonly gap_ms: number | undefined
+  }
+  /** Left out if the check of the clients did not finish. */
+  readonly not_tested?: readonly string[]
+  /** Clients were not served on `to`, so `gap_ms` only covers the stop and the start. */
+  readonly is_unreachable?: true
 }
 
 export interface Observation {

@@ -21,6 +21,7 @@ import { command } from "../command-line/parse.ts"
 import { uninterrupted } from "../interruption.ts"
 import { askNode } from "../questions.ts"
 import { agentAt, agentFor } from "../site-agent.ts"
+import { askerAt } from "./client/ask.ts"
 import type { Switchover } from "./observer.ts"
 import { refusalsOf, whyNotHere } from "./refusals.ts"
 import { RoundTrip, type TripOptions } from "./round-trip.ts"
@@ -35,8 +36,8 @@ interface Report {
   readonly not_restored: string[]
 }
 
-const gapMeaning = `A gap runs from the last status in which the service ran on the old node to the first in which it ran on the new one.
-Statuses are about 200 ms apart. The gap includes the stop and the start, but not the time that clients need to reconnect.`
+const gapMeaning = `A gap runs from the last status in which the service ran on the old node until it is reachable on the new one.
+Another node tries its ports and names as a client. Real clients also need time to reconnect.`
 
 export const rehearse = command("rehearse", {
   summary: "test failover: switch services over to each node and site that could take them, and back",
@@ -147,17 +148,19 @@ async function carryOut(
   const { signal } = options
   signal.addEventListener("abort", () => say("interrupted; restoring the placement"))
   const switched = (switchover: Switchover): void => {
-    const { service, from, to, gap_ms } = switchover
     report.switchovers.push(switchover)
-    say(`${service}: ${from} -> ${to}, gap at most ${duration(gap_ms)}`)
+    for (const line of switchoverLines(switchover)) say(line)
   }
   const failed = (problem: string): void => {
     report.problems.push(problem)
     say(`problem: ${problem}`)
   }
+  const ask = await askerAt(options.runtimeDirectory)
   say(`\n${gapMeaning}\n`)
   for (const trip of report.trips.filter(({ skipped }) => skipped === undefined)) {
-    report.not_restored.push(...(await new RoundTrip(survey, trip, { ...options, switched, failed }).run()))
+    report.not_restored.push(
+      ...(await new RoundTrip(survey, trip, { ...options, ask, switched, failed }).run()),
+    )
     if (signal.aborted || report.problems.length + report.not_restored.length > 0) break
   }
   const hasPassed = report.problems.length + report.not_restored.length === 0
@@ -177,12 +180,25 @@ function planLines({ service, from, kind, to, moves_along, dependents, skipped }
   ]
 }
 
-function closingLines({ outcome, trips, problems, not_restored }: Report): readonly string[] {
+function switchoverLines(switchover: Switchover): readonly string[] {
+  const { service, from, to, gap_ms, client, not_tested = [], is_unreachable } = switchover
+  const seen = client?.gap_ms === undefined ? "" : `; no answer for ${duration(client.gap_ms)}`
+  return [
+    `${service}: ${from} -> ${to}, ${is_unreachable ? "started, but not reachable" : `gap at most ${duration(gap_ms)}`}`,
+    ...(client === undefined
+      ? []
+      : [`  a client on ${client.node} reached ${client.reached.join(", ")}${seen}`]),
+    ...not_tested.map((text) => `  not tested: ${text}`),
+  ]
+}
+
+function closingLines({ outcome, trips, switchovers, problems, not_restored }: Report): readonly string[] {
   if (outcome === "planned")
     return ["", "Nothing has changed. Add --yes to rehearse; each switchover interrupts the service."]
   if (outcome === "refused") return problems.map((problem) => `cannot rehearse: ${problem}`)
   if (not_restored.length > 0) return ["", outcome, ...not_restored.map((each) => `NOT RESTORED: ${each}`)]
   const skipped = trips.filter((trip) => trip.skipped !== undefined).length
-  const tested = `: ${trips.length - skipped} of ${trips.length} targets tested`
+  const isPartial = switchovers.some(({ not_tested = [] }) => not_tested.length > 0)
+  const tested = `: ${trips.length - skipped} of ${trips.length} targets tested${isPartial ? ', apart from what is marked "not tested"' : ""}`
   return ["", `${outcome}${outcome === "passed" ? tested : ""}; placement and preferences are as before`]
 }

@@ -20,6 +20,7 @@ import { askCore, fetchStatus, Refusal } from "../agent-client.ts"
 import { findNode } from "../operator/commands.ts"
 import { operatorName } from "../operator/name.ts"
 import { checkTargetSite } from "../operator/target-site.ts"
+import { Client, type ClientOptions } from "./client/client.ts"
 import { holdsTicket, type Observation, Observer, type Switchover } from "./observer.ts"
 import { faultsOf } from "./refusals.ts"
 
@@ -30,6 +31,7 @@ export interface TripOptions {
   /** Ends the way out. The way back is always completed. */
   readonly signal: AbortSignal
   readonly switched: (switchover: Switchover) => void
+  readonly ask: ClientOptions["ask"]
   readonly failed: (problem: string) => void
 }
 
@@ -37,6 +39,8 @@ export interface TripOptions {
 const allowance = 60_000
 /** In ms. Time before a refused move is tried again. */
 const retryInterval = 1_000
+/** In ms. A unit may count as started long before it listens. A longer `hold` extends this time. */
+const patienceMin = 30_000
 
 export class RoundTrip {
   readonly #trip: Trip
@@ -44,6 +48,7 @@ export class RoundTrip {
   readonly #survey: Survey<StatusAnswer>
   readonly #services: readonly ServiceConfig[]
   readonly #observer: Observer
+  readonly #clients: readonly Client[]
   readonly #away: { readonly site: string; readonly ticket: string } | undefined
   readonly #timeout: number
   /** The services as they were before the trip. */
@@ -65,19 +70,32 @@ export class RoundTrip {
     this.#options = options
     this.#survey = survey
     this.#services = names.flatMap((name) => survey.config.services.filter((each) => each.name === name))
-    this.#observer = new Observer(options.runtimeDirectory, names, options.switched)
+    const patience = Math.max(patienceMin, options.hold)
+    this.#clients = this.#services.map(
+      (service) => new Client({ ...options, config: survey.config, service, patience }),
+    )
+    this.#observer = new Observer(options.runtimeDirectory, names, (switchover) => {
+      for (const client of this.#clients) client.switched(switchover)
+    })
     this.#away = trip.kind === "site" ? { site: trip.to, ticket: this.#services[0]?.ticket ?? "" } : undefined
     this.#timeout = timeoutOf(survey.config, this.#services)
   }
 
   /** Returns what could not be restored, one sentence each. */
-  async run(): Promise<readonly string[]> {
+  run(): Promise<readonly string[]> {
+    return this.#travel().finally(() => this.#endClients())
+  }
+
+  async #travel(): Promise<readonly string[]> {
     try {
       await waitingFor("the services to switch over", () => this.#goOut())
     } catch (cause) {
       this.#fail(expectedFailure(cause).message)
     }
     if (this.#before.length === 0) return this.#left
+    if (this.#options.signal.aborted) void this.#endClients()
+    const { site } = this.#survey.own.status.node
+    await this.#watchGaps(this.#away === undefined ? this.#trip.from : site)
     const left = await waitingFor("the services to return", () => this.#comeBack())
     if (left.length === 0)
       await waitingFor("the cluster to be healthy again", () => this.#awaitHealth()).catch((cause) =>
@@ -86,15 +104,43 @@ export class RoundTrip {
     return left
   }
 
+  async #observe(away?: Parameters<Observer["observe"]>[0]): Promise<Observation> {
+    const seen = await this.#observer.observe(away)
+    for (const client of this.#clients) client.see([...seen.here, ...seen.there])
+    return seen
+  }
+
+  /** `destination` is a site if the ticket moves, and otherwise a node. */
+  async #watchGaps(destination: string): Promise<void> {
+    const key = this.#away === undefined ? "name" : "site"
+    await Promise.all(this.#clients.map((client) => client.watch((node) => node[key] === destination)))
+  }
+
+  async #endClients(): Promise<void> {
+    await Promise.all(this.#clients.map((client) => client.end()))
+  }
+
+  get #clientProblem(): string | undefined {
+    return this.#clients.find(({ problem }) => problem !== undefined)?.problem
+  }
+
+  get #isChecking(): boolean {
+    return this.#clients.some(({ isChecking }) => isChecking)
+  }
+
   /** Only the first problem is reported, because later ones follow from it. */
   #fail(problem: string): void {
+    void this.#endClients()
     if (!this.#hasFailed) this.#options.failed(problem)
     this.#hasFailed = true
   }
 
   async #goOut(): Promise<void> {
     const { signal, hold } = this.#options
-    const { here } = await this.#observer.observe()
+    await this.#observe()
+    await Promise.all(this.#clients.map((client) => client.begin()))
+    await this.#watchGaps(this.#trip.to)
+    const { here } = await this.#observe()
     const moved = here.find(({ name, owner, is_up }) => !is_up || owner !== this.#surveyed(name)?.owner)
     if (moved !== undefined) {
       this.#left = [`${describe(moved)}; the rehearsal did not cause that`]
@@ -108,10 +154,11 @@ export class RoundTrip {
     if (refusal !== undefined) return this.#fail(refusal.message)
     let deadline = performance.now() + this.#timeout
     let arrival: { readonly at: number; readonly epochs: string } | undefined
+    let isHoldOver = hold === 0
     while (!signal.aborted) {
-      const seen = await this.#observer.observe(this.#away)
+      const seen = await this.#observe(this.#away)
       this.#noteFailuresThere(seen)
-      const problem = this.#problemIn(seen)
+      const problem = this.#clientProblem ?? this.#problemIn(seen)
       if (problem !== undefined) return this.#fail(problem)
       const services = this.#away === undefined ? seen.here : seen.there
       // The other site does not answer while another command is asking it.
@@ -125,7 +172,11 @@ export class RoundTrip {
         arrival ??= { at: performance.now(), epochs }
         deadline = performance.now() + allowance
       }
-      if (arrival !== undefined && performance.now() >= arrival.at + hold) return
+      if (arrival !== undefined && performance.now() >= arrival.at + hold && !this.#isChecking) {
+        if (isHoldOver) return
+        isHoldOver = true
+        for (const client of this.#clients) client.check()
+      }
       if (arrival === undefined && performance.now() > deadline) {
         const states = services.map((each) => `; ${describe(each)}`).join("")
         return this.#fail(`the switchover did not finish within ${duration(this.#timeout)}${states}`)
@@ -203,7 +254,7 @@ export class RoundTrip {
     let [left, retryAt]: [readonly string[], number] = [[], 0]
     while (performance.now() < deadline) {
       try {
-        const seen = await this.#observer.observe(this.#away)
+        const seen = await this.#observe(this.#away)
         const open = seen.here.filter((each) => !this.#isRestored(each))
         left = open.map((each) => this.#leftOf(each, seen))
         for (const failure of seen.here.flatMap((each) => this.#failureOf(each) ?? [])) this.#fail(failure)
@@ -337,6 +388,9 @@ export class RoundTrip {
 
   /** The next trip needs a healthy cluster. For example, an old primary has to catch up first. */
   async #awaitHealth(): Promise<void> {
+    while (this.#isChecking && this.#clientProblem === undefined && !this.#options.signal.aborted)
+      await this.#observe()
+    if (this.#clientProblem !== undefined) this.#fail(this.#clientProblem)
     const deadline = performance.now() + this.#timeout
     while (!this.#hasFailed && !this.#options.signal.aborted) {
       const [fault] = faultsOf(await fetchStatus(this.#options.runtimeDirectory, "often"))
@@ -348,7 +402,15 @@ export class RoundTrip {
 
   #move({ name }: ServiceConfig, node: string, how: "once" | "permanently"): Promise<Refusal | undefined> {
     const to = findNode(this.#survey.own.status, node)
-    return this.#order({ kind: "service-move", service: name, to, ...(how === "once" && { once: true }) })
+    // The way back must stay open even if clients cannot reach the service there.
+    const force = node !== this.#trip.to
+    return this.#order({
+      kind: "service-move",
+      service: name,
+      to,
+      force,
+      ...(how === "once" && { once: true }),
+    })
   }
 
   async #order(command: OperatorCommand): Promise<Refusal | undefined> {

@@ -5,6 +5,7 @@ import { wallNow } from "../../host/kernel/clock.ts"
 import { ticketObstacles } from "../../status/preview/ticket-move.ts"
 import { siteReport } from "../../status/verdict/overview/site-report.ts"
 import type { ActiveConfiguration, Configured } from "../active-configuration.ts"
+import { clientAnswers } from "../clients/questions.ts"
 import type { Answerer } from "../history/answers.ts"
 import { runDoctor } from "../history/doctor.ts"
 import type { Log } from "../log-writer.ts"
@@ -27,7 +28,9 @@ interface Parts {
 export function answerersOf(parts: Parts): (from: NodeId) => Answerer {
   const { setup, active, node, api, services, log, send } = parts
   const preflight = new PreflightAnswers()
+  api.clients = clientAnswers(() => active.current.config, services.ports)
   return (from) => ({
+    clients: api.clients,
     historySince: (since) => api.historySince(since),
     doctor: (only) => runDoctor(setup, node, only),
     reaches: (link) => services.isolation.reaches(link),

@@ -34,6 +34,7 @@ import type {
   UnboundHealthPort,
 } from "../../status/report/answer.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
+import { type ClientQuestion, clientQuestion } from "../clients/questions.ts"
 import type { HistoryEntry } from "../history/history.ts"
 import type { FromControl, StatusReport } from "../messages.ts"
 import type { RunningConfiguration } from "../own-file.ts"
@@ -90,6 +91,7 @@ export class LocalApi {
   unboundHealthPorts: () => readonly UnboundHealthPort[] = () => []
   successorRuns: (status: NodeStatus) => readonly SuccessorRun[] = () => []
   instance: (request: InstanceRequest) => InstanceAnswer = () => ({ error: "the agent is starting" })
+  clients: (question: ClientQuestion) => Promise<object> = async () => ({ error: "the agent is starting" })
   /** Sends to the real-time process. Without it, a status is not checked. */
   send: ((message: FromControl) => void) | undefined
   #nextStatus = Promise.withResolvers<void>()
@@ -218,6 +220,7 @@ export class LocalApi {
     else if (route === "POST /v1/commands") await this.#answerCommand(request, response)
     else if (route === "POST /v1/instances") this.#answerInstance(request, response)
     else if (route === "POST /v1/receivers") await this.#answerReceivers(request, response)
+    else if (route === "POST /v1/clients") await this.#answerClients(request, response)
     else if (route === "POST /v1/blackbox")
       await this.#answerWith(response, () => this.#run(this.#keepRecord, commandTimeout))
     else answer(response, 404, { error: "no such resource" })
@@ -296,6 +299,12 @@ export class LocalApi {
   #answerInstance({ body }: ReceivedRequest, response: ServerResponse): void {
     const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), instanceRequestSchema), body)
     if (parsed.success) answer(response, 200, this.instance(parsed.output))
+    else answer(response, 400, { error: "the body is not a valid request" })
+  }
+
+  async #answerClients({ body }: ReceivedRequest, response: ServerResponse): Promise<void> {
+    const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), clientQuestion), body)
+    if (parsed.success) answer(response, 200, await this.clients(parsed.output))
     else answer(response, 400, { error: "the body is not a valid request" })
   }
 

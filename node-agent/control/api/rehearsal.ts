@@ -17,7 +17,17 @@ export interface Placements {
 
 export type ServicePlacement = Pick<
   NodeStatus["services"][number],
-  "name" | "state" | "owner" | "epoch" | "reason" | "reason_code" | "preferred" | "down" | "failures"
+  | "name"
+  | "state"
+  | "owner"
+  | "epoch"
+  | "reason"
+  | "reason_code"
+  | "preferred"
+  | "down"
+  | "failures"
+  | "pointers_confirmed"
+  | "pointer_faults"
 > & {
   /** It is running and has not been told to stop. With replicas, the primary also accepts writes. */
   readonly is_up: boolean
@@ -32,7 +42,22 @@ export function placementsIn({ age_ms, status }: StatusAnswer): Placements {
     const is_up = state === "running" && reason_code !== "stopping" && isOpen
     const isAway = status.rights.mandates.some(({ ticket, held }) => ticket === service.ticket && !held)
     const is_halted = service.expected === false && !isAway
-    return { name, state, owner, epoch, reason, reason_code, preferred, down, failures, is_up, is_halted }
+    const { pointers_confirmed, pointer_faults } = service
+    return {
+      name,
+      state,
+      owner,
+      epoch,
+      reason,
+      reason_code,
+      preferred,
+      down,
+      failures,
+      is_up,
+      is_halted,
+      pointers_confirmed,
+      pointer_faults,
+    }
   })
   return { age_ms, services }
 }

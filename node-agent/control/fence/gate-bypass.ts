@@ -8,12 +8,8 @@ import type { Obstacle } from "../../core/step/obstacle.ts"
 import { leaseFilePath } from "../../host/files/lease.ts"
 import { flowtableNames } from "../../host/kernel/flowtables.ts"
 import { loadNative } from "../../host/kernel/native.ts"
-import {
-  findSocketUser,
-  type ProcessMarks,
-  type SocketUser,
-  ungatedSockets,
-} from "../../host/programs/ungated-sockets.ts"
+import type { ProcessMarks } from "../../host/programs/service-processes.ts"
+import { findSocketUser, type SocketUser, ungatedSockets } from "../../host/programs/ungated-sockets.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
 import type { ControlEvent } from "../messages.ts"
 import { atNextTick } from "../services/ticks.ts"

@@ -14,6 +14,7 @@ import type { SiteReport } from "../../status/verdict/overview/site-report.ts"
 import { type ForwardingQuestion, forwardingQuestions } from "../api/forwarding.ts"
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "../api/instance-requests.ts"
 import { placementsIn } from "../api/rehearsal.ts"
+import { type ClientQuestion, clientQuestion } from "../clients/questions.ts"
 import { type PreflightAnswer, type PreflightQuestion, preflightQuestions } from "../preflight/questions.ts"
 import { type ReceiverQuestion, receiverQuestions } from "../receivers/requests.ts"
 import { type HistoryEntry, withStatesAt } from "./history.ts"
@@ -38,6 +39,7 @@ export interface Answerer {
   readonly overview: (answer: StatusAnswer) => SiteReport | undefined
   readonly instance: (request: InstanceRequest) => InstanceAnswer
   readonly preflight: (question: PreflightQuestion) => Promise<PreflightAnswer>
+  readonly clients: (question: ClientQuestion) => Promise<object>
   readonly forwarded: (question: ForwardingQuestion) => Promise<object>
   readonly receivers: (question: ReceiverQuestion) => Promise<object>
   /** Stops the agent, as SIGTERM does. */
@@ -85,6 +87,7 @@ const questionSchema = v.variant("kind", [
   probeQuestion,
   instanceRequestSchema,
   ...preflightQuestions,
+  clientQuestion,
   ...receiverQuestions,
   // Whether the node reaches any host through the interface of this link, numbered from 1 (SPEC G8.6).
   v.object({ kind: v.literal("reach"), link: v.number() }),
@@ -111,6 +114,7 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
     return asciiJson(await answerer.forwarded(question.output))
   if (v.is(v.union(receiverQuestions), question.output))
     return asciiJson(await answerer.receivers(question.output))
+  if (v.is(clientQuestion, question.output)) return asciiJson(await answerer.clients(question.output))
   if (question.output.kind === "packed-status") return asciiJson(packed(answerer.status()))
   if (question.output.kind === "leave") return asciiJson(leaveIfIdle(answerer))
   if (question.output.kind === "reach") return asciiJson(await answerer.reaches(question.output.link))

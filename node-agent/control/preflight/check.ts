@@ -12,6 +12,7 @@ import { anyDriverOf } from "../../resources/drivers.ts"
 import type { DataCopy, MachineCheck } from "../../resources/resource.ts"
 import { checkProblems } from "../checks/command.ts"
 import { fenceProblemsHere } from "../fence/installed.ts"
+import { type PortUse, portUses } from "./ports.ts"
 
 /** The parts of a configuration that a node is asked to check. */
 export interface Checklist {
@@ -24,6 +25,8 @@ export interface Checklist {
   readonly watchdog: boolean
   /** Also report what the data directories hold. */
   readonly copies?: boolean | undefined
+  /** Also report the listeners. */
+  readonly ports?: boolean | undefined
 }
 
 export interface MachineFinding {
@@ -48,6 +51,8 @@ export interface MachineFinding {
   readonly dataId?: string | undefined
   /** The finding is what the data directory holds. It has no text. */
   readonly copy?: DataCopy | undefined
+  /** The finding lists the node's listeners. It has no text. */
+  readonly ports?: PortUse
   /** The script of a check reports a failure in that way, and not by its exit status. */
   readonly stopsKeepalived?: true
 }
@@ -76,6 +81,8 @@ export async function checkMachine(
           .map((use): MachineFinding => ({ level: "warning", subject, ...use, prevents: [] }))
         return [...problems, ...warnings]
       }),
+    // The check of the resource reports it if systemd does not answer.
+    portUses(checklist.ports ? wanted : [], services).catch(() => []),
     ...fences.map(async (device) =>
       (await fenceProblemsHere(device, config.nodes)).map(
         (text): MachineFinding => ({

@@ -34,6 +34,7 @@ const requestSchema = v.object({
     fences: names,
     checks: v.optional(names),
     watchdog: v.boolean(),
+    ports: v.optional(v.boolean()),
     copies: v.optional(v.boolean()),
   }),
 })

@@ -22,6 +22,8 @@ export interface PrecheckOptions {
   readonly remarks: () => readonly ExpectedObstacle[]
   /** An obstacle of the service as a whole. */
   readonly ofService: () => Promise<Obstacle | undefined> | undefined
+  /** A port of the service on which another program listens. */
+  readonly takenPort?: (() => ExpectedObstacle | undefined) | undefined
   readonly changed: (expected: ExpectedObstacle | undefined) => void
 }
 
@@ -90,6 +92,7 @@ export class Prechecks {
       const detail = `the monitor of ${resource.config.name} fails instead of reporting "not running" (${failure})`
       uncertain ??= { cause: "no-program", detail, isUncertain: true }
     }
-    return uncertain
+    const taken = this.#options.takenPort?.()
+    return taken?.isUncertain || uncertain?.mayRun ? (uncertain ?? taken) : (taken ?? uncertain)
   }
 }

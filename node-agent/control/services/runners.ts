@@ -20,6 +20,7 @@ import { UnitGuards } from "../../resources/systemd/guards.ts"
 import type { Impairment } from "../../status/report/answer.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
 import type { InstanceAnswer, InstanceRequest } from "../api/instance-requests.ts"
+import { PortWatch } from "../clients/port-watch.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEvent } from "../messages.ts"
 import { abandonedServices, activationPath, readActivation } from "./activation-file.ts"
@@ -48,6 +49,7 @@ export interface RunnersOptions {
 
 export class ServiceRunners {
   readonly isolation: Isolation
+  readonly ports: PortWatch
   readonly oldServices: OldServices
   readonly guards: UnitGuards
   readonly #options: RunnersOptions
@@ -64,6 +66,12 @@ export class ServiceRunners {
       config: () => this.#config,
       command,
       changed: (service) => this.get(service)?.look(),
+    })
+    this.ports = new PortWatch({
+      ...options,
+      config: () => this.#config,
+      runningEpoch: (service) => this.get(service)?.runningEpoch,
+      ask: (node, text) => command({ kind: "ask", node, text }),
     })
     this.oldServices = new OldServices(options.emit)
     this.guards = new UnitGuards({
@@ -94,6 +102,7 @@ export class ServiceRunners {
   see(status: NodeStatus): void {
     this.isolation.see(status)
     this.guards.see(status)
+    this.ports.see(status)
     for (const runner of this.#runners.values()) runner.see(status)
   }
 
@@ -267,6 +276,7 @@ export class ServiceRunners {
         viewOf(this.#config, node.id).services.find(({ name }) => name === service.name)?.pointers ?? [],
       pointerBudgets: this.#pointerBudgets,
       isolation: (on) => this.isolation.obstacle(service.name, on),
+      takenPort: () => this.ports.takenPort(service.name),
       isClusterAddress: (address) =>
         stateDirectory !== undefined && isClusterAddress(stateDirectory, address),
       clusterHosts: () => clusterHostsOf(this.#config, node.id, this.#options.witnessAddress?.()),

@@ -34,7 +34,7 @@ import { Monitors } from "./monitors.ts"
 import type { PointerBudgets } from "./pointer-budget.ts"
 import type { PointerTimes } from "./pointer-keeper.ts"
 import { Pointers } from "./pointers.ts"
-import { Prechecks } from "./prechecks.ts"
+import { type PrecheckOptions, Prechecks } from "./prechecks.ts"
 import { createKeeper, type ReplicaKeeper } from "./replica/keeper.ts"
 import { Notifier } from "./sequence/notifier.ts"
 import { firstObstacle, isVisible, obstacleOf, standingObstacle } from "./sequence/obstacles.ts"
@@ -51,6 +51,7 @@ export interface ServiceOptions extends Omit<ServiceContext, "service" | "servic
   readonly stoppedIntervalMin?: Millis
   /** An earlier control process started it, under a configuration that has since been replaced. */
   readonly isInherited?: boolean
+  readonly takenPort?: PrecheckOptions["takenPort"]
   /** Tests shorten them. */
   readonly pointerTimes?: PointerTimes
   readonly pointerBudgets?: PointerBudgets
@@ -138,6 +139,7 @@ export class ServiceRunner {
       ofService: () => this.#bypass?.obstacle(),
       resources: this.#resources,
       hasCompanions,
+      takenPort: options.takenPort,
       remarks: () => this.#members.flatMap(({ remark }) => remark ?? []),
       // A replica is not stopped, and its keeper reports its faults.
       probeFailure: (resource) =>

@@ -48,6 +48,7 @@ const ownPath = /^\.(host|status\.(peers|flapping|path_doubts|clock_problems|fil
 const ownCauses: readonly Inability[] = [
   ...(["no-control", "no-gate", "flowtable", "no-watchdog", "no-interface", "no-carrier"] as const),
   ...(["address-in-use", "own-address", "isolated", "captures-route", "rp-filter", "check-fails"] as const),
+  "port-taken",
   "disabled",
 ]
 

@@ -28,6 +28,8 @@ export const inabilities = [
   "captures-route",
   /** Strict reverse path filtering drops the packets that clients send to a virtual IP. */
   "rp-filter",
+  /** Another program listens on a port of the service. Only a precheck has this cause (SPEC S31.6). */
+  "port-taken",
   /** A unit pulls in a mount that no stop unmounts. Only an impairment has this cause (SPEC SU8). */
   "unmanaged-mount",
   /** A command, a resource agent or a unit is missing or cannot be run. */

@@ -122,6 +122,7 @@ describe("[LN13] a question of another node", () => {
     status: () => undefined,
     isRehearsing: async () => false,
     forwarded: async () => ({}),
+    clients: async () => ({}),
     receivers: async () => ({}),
     returnTicket: async () => undefined,
     instance: () => ({ error: "it has no replica" }),

@@ -55,6 +55,7 @@ const bannedCalls: readonly {
         "node-agent/cli/operator/services.ts",
       ],
       ...["node-agent/control/preflight/check.ts", "node-agent/control/services/"],
+      "node-agent/control/clients/",
     ],
     instead: "planOf, which runs the coordinator's placement",
   },

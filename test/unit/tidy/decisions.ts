@@ -30,6 +30,8 @@ const decisions: readonly Decision[] = [
       ...inAgent("cli/import/", "cli/operator/services.ts", "cli/config/apply.ts"),
       // These find the checks to run, and the services that a failed one concerns.
       ...inAgent("cli/config/preview/preflight.ts", "control/preflight/check.ts"),
+      // Clients use the ports of a companion too.
+      ...inAgent("control/clients/"),
       // A companion may provide a resource's files, and a failed check is the FAULT of a notify script.
       ...inAgent("control/services/service.ts", "control/services/sequence/notifier.ts"),
     ],

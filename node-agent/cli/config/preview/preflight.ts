@@ -7,6 +7,7 @@ import { ok, type Result } from "../../../../protocol/result.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import type { NodeReport } from "../../../control/history/answers.ts"
 import { type Checklist, checkMachine, type MachineFinding } from "../../../control/preflight/check.ts"
+import { withPortsCompared } from "../../../control/preflight/ports.ts"
 import { questionsFor } from "../../../control/preflight/questions.ts"
 import { checksOn } from "../../../core/service/checks/runs.ts"
 import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
@@ -90,13 +91,19 @@ async function withOwnWatchdog(
   return state === "failed" ? { ...found, answer: ok([problem, ...answer.value]) } : found
 }
 
-/** A node's data is a problem only if another node has different data. */
+/** A node's data is a problem only if another node has different data, and likewise for its listeners. */
 function withDataCompared(all: readonly NodeFindings[]): readonly NodeFindings[] {
   const found = all.flatMap(({ answer }) => (answer.kind === "ok" ? answer.value : []))
   const applies = ({ subject, dataId }: MachineFinding): boolean =>
     dataId === undefined ||
     found.some((other) => other.subject === subject && (other.dataId ?? dataId) !== dataId)
-  return filterFindings(all, applies)
+  return filterFindings(all, applies).map(({ answer, ...rest }) => ({
+    ...rest,
+    answer:
+      answer.kind === "ok"
+        ? ok(answer.value.flatMap((finding) => withPortsCompared(finding, found)))
+        : answer,
+  }))
 }
 
 export function filterFindings(
@@ -131,6 +138,7 @@ function checklistOf({ active, next, also = [], copies }: Proposal, { id, watchd
     fences: fences.map(({ name }) => name),
     ...(checks.length > 0 && { checks: checks.map(({ check }) => check.name) }),
     watchdog: watchdog !== undefined && watchdog.device !== device,
+    ports: true,
     ...(copies && { copies }),
   }
 }

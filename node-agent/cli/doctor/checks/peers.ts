@@ -1,12 +1,11 @@
 /** Checks that the ring's datagrams reach the peers. Only real packets can make one of them pass. */
-import { isIPv6 } from "node:net"
+
 import { datagramBytesMax } from "../../../../protocol/frames/frame.ts"
+import type { Packet } from "../../../control/firewall/rules.ts"
+import { readRuleset } from "../../../control/firewall/ruleset.ts"
 import { mtuAdvice } from "../../../status/verdict/advice/advice.ts"
 import { ringKeyProblem } from "../../../status/verdict/links.ts"
 import { type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
-import { iptablesBlocks } from "../firewall/iptables.ts"
-import { nftablesBlocks } from "../firewall/nftables.ts"
-import type { Block, Datagram } from "../firewall/rules.ts"
 import type { Machine } from "../machine.ts"
 import { deviceTowards, isAnswered, type Path, type ProbedPath, pathsOf, withoutZone } from "../paths.ts"
 
@@ -69,12 +68,12 @@ const silence = ({ name, refusal }: ProbedPath): string => `${name}: ${refusal ?
 async function firewallFindings(machine: Machine): Promise<readonly Finding[]> {
   const { node, agent, interfaces } = machine
   const paths = pathsOf(node)
-  const blocksOf = await readFirewall(machine)
+  const { blocksOf } = await readRuleset(machine.ask)
   const probed = agent === undefined ? [] : await machine.probe()
   const arriving =
     paths.length === 0
       ? interfaces.map(({ name, address, port }) => ({
-          datagram: { source: undefined, destination: address, port, device: name },
+          datagram: { protocol: "udp" as const, source: undefined, destination: address, port, device: name },
           measured: undefined,
         }))
       : await Promise.all(
@@ -112,28 +111,11 @@ async function firewallFindings(machine: Machine): Promise<readonly Finding[]> {
   return faultsOr(distinct, `every peer answers on every link (UDP ${ports})`)
 }
 
-async function datagramOver(machine: Machine, { own, other }: Path): Promise<Datagram> {
+async function datagramOver(machine: Machine, { own, other }: Path): Promise<Packet> {
   const source = withoutZone(other)
   const destination = withoutZone(own)
   const device = own.host.split("%")[1] ?? (await deviceTowards(machine, source, "from", destination))
-  return { source, destination, port: own.port, device }
-}
-
-/** Rules that cannot be read yield no blocks. */
-async function readFirewall({ ask }: Machine): Promise<(datagram: Datagram) => readonly Block[]> {
-  const programs = ["iptables", "ip6tables", "iptables-legacy", "ip6tables-legacy"]
-  const [ruleset = "", ...saved] = await Promise.all([
-    ask("nft", "-j", "list", "ruleset"),
-    ...programs.map((program) => ask(`${program}-save`)),
-  ])
-  return (datagram) => [
-    ...nftablesBlocks(ruleset, datagram),
-    ...programs.flatMap((program, index) =>
-      program.startsWith("ip6") === isIPv6(datagram.destination)
-        ? iptablesBlocks(program, saved[index] ?? "", datagram)
-        : [],
-    ),
-  ]
+  return { protocol: "udp", source, destination, port: own.port, device }
 }
 
 /** A path that also loses small frames may have lost the large ones by chance. */

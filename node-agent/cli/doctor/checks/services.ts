@@ -3,6 +3,8 @@ import { virtualIpsOf } from "../../../../protocol/configuration/checks/reserved
 import type { CloneConfig } from "../../../../protocol/configuration/cluster.ts"
 import { withPointers } from "../../../../protocol/configuration/kind.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
+import type { PortFindings } from "../../../control/clients/port-watch.ts"
+import { portName } from "../../../control/clients/sockets.ts"
 import { fenceProblemsHere } from "../../../control/fence/installed.ts"
 import { anyDriverOf } from "../../../resources/drivers.ts"
 import { dropsAllClients, type ReversePath } from "../../../resources/ip/routing.ts"
@@ -50,6 +52,15 @@ export const serviceChecks: readonly Check[] = [
     },
   },
   {
+    id: "service-ports",
+    why: "A service is of no use on a node whose firewall closes its port, and cannot start where the port is taken.",
+    find: async ({ servicePorts }) => {
+      // The ports of a service are known only once an agent has seen it run.
+      const found = await servicePorts?.()
+      return found?.kind === "ok" ? found.value.flatMap(([name, ports]) => portFindings(name, ports)) : []
+    },
+  },
+  {
     id: "fence-agents",
     why: "A node that cannot run a fence agent cannot fence a failed peer, so the failover waits.",
     find: async (machine) => {
@@ -89,6 +100,32 @@ export const serviceChecks: readonly Check[] = [
     },
   },
 ]
+
+function portFindings(service: string, { doors, closed, taken }: PortFindings): readonly Finding[] {
+  const findings: Finding[] = []
+  if (closed !== undefined)
+    findings.push(
+      fail(
+        `clients could not reach ${service} on this node: ${closed.text}`,
+        `${closed.command}; check that the saved rules have it too`,
+      ),
+    )
+  if (taken !== undefined)
+    findings.push(
+      (taken.isUncertain ? warn : fail)(
+        `service ${service}: ${taken.detail}`,
+        "stop that program, or give it another port",
+      ),
+    )
+  if (doors === undefined)
+    findings.push(
+      unknown(`service ${service}: the firewall cannot be read`, `quorumbeat rehearse ${service}`),
+    )
+  const ports = [...new Set(doors?.map(portName))].join(", ")
+  return ports === ""
+    ? findings
+    : faultsOr(findings, `service ${service}: no rule or program was found in the way of ${ports}`)
+}
 
 /** Another user may be unable to see files that the agent can use. */
 const problem = ({ isRoot }: Machine, found: string, fix: string): Finding =>

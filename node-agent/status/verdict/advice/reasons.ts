@@ -161,6 +161,10 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
     advice:
       "On that node, run `sysctl -w net/ipv4/conf/INTERFACE/rp_filter=2`, and add the setting to /etc/sysctl.d.",
   },
+  "port-taken": {
+    means: "Another program on the node listens on a port that the service needs.",
+    advice: "Stop that program, or give it another port or address. `ss -tulpn` lists the listeners.",
+  },
   "unmanaged-mount": {
     means: "A unit pulls in a mount that the cluster does not manage, so two nodes may mount it at once.",
     advice:

@@ -9,6 +9,7 @@ import { linesOf, rowsOf } from "../../../../node-agent/cli/doctor/doctor.ts"
 import { type Machine, machineAt } from "../../../../node-agent/cli/doctor/machine.ts"
 import { differencesBetween } from "../../../../node-agent/cli/doctor/other-nodes.ts"
 import { pathsOf } from "../../../../node-agent/cli/doctor/paths.ts"
+import type { PortFindings } from "../../../../node-agent/control/clients/port-watch.ts"
 import { drivers } from "../../../../node-agent/resources/drivers.ts"
 import type { ReversePath } from "../../../../node-agent/resources/ip/routing.ts"
 import { checkUnit } from "../../../../node-agent/resources/systemd/check.ts"
@@ -165,6 +166,10 @@ function fenceAgent(): string {
     '<resource-agent name="f"><parameters></parameters><actions><action name="status" timeout="5"/></actions></resource-agent>'
   writeFileSync(path, `#!/bin/sh\necho '${metadata}'\n`, { mode: 0o755 })
   return `../..${path}`
+}
+
+function portsOfWeb(findings: PortFindings): Partial<Machine> {
+  return { servicePorts: async () => ({ kind: "ok", value: [["web", findings]] }) }
 }
 
 const cases: readonly Case[] = [
@@ -362,6 +367,22 @@ const cases: readonly Case[] = [
     more: fenceWith("fence_missing"),
   },
   { id: "fence-agents", finds: "pass", says: /installed for pdu/, more: fenceWith(fenceAgent()) },
+  {
+    id: "service-ports",
+    finds: "pass",
+    says: /TCP port 80/,
+    more: portsOfWeb({ doors: [{ protocol: "tcp", port: 80, address: "10.0.0.50" }] }),
+  },
+  { id: "service-ports", finds: "unknown", says: /cannot be read/, more: portsOfWeb({}) },
+  {
+    id: "service-ports",
+    finds: "fail",
+    says: /could not reach web on this node: its firewall/,
+    more: portsOfWeb({
+      doors: [],
+      closed: { text: "its firewall drops TCP port 80 (ufw)", command: "ufw prepend allow 80/tcp" },
+    }),
+  },
   {
     id: "rp-filter",
     finds: "fail",

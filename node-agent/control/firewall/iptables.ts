@@ -3,30 +3,36 @@ import {
   type Action,
   allOf,
   type Block,
-  type Datagram,
   droppingChains,
   isDevice,
+  isFrom,
   isInNetwork,
   type Match,
   not,
+  type Packet,
   type Rule,
 } from "./rules.ts"
 
 /** `program` is the variant of iptables whose rules `text` lists. */
-export function iptablesBlocks(program: string, text: string, datagram: Datagram): readonly Block[] {
+export function iptablesBlocks(program: string, text: string, packet: Packet): readonly Block[] {
   const lines = (/^\*filter$(.*?)^COMMIT$/ms.exec(text)?.[1] ?? "").split("\n")
   const rulesOf = (chain: string): readonly Rule[] =>
-    lines.filter((line) => line.startsWith(`-A ${chain} `)).map((line) => ruleIn(line, lines, datagram))
+    lines.filter((line) => line.startsWith(`-A ${chain} `)).map((line) => ruleIn(line, lines, packet))
   const policy = lines.some((line) => line.startsWith(":INPUT DROP")) ? "drop" : "accept"
   const chains = droppingChains(rulesOf, "INPUT", policy)
   if (chains === undefined) return []
-  const { port } = datagram
+  const { port, protocol } = packet
   return chains.some((chain) => /^ufw6?-user-input$/.test(chain))
-    ? [{ name: "ufw", command: `ufw prepend allow ${port}/udp` }]
-    : [{ name: `chain INPUT of ${program}`, command: `${program} -I INPUT -p udp --dport ${port} -j ACCEPT` }]
+    ? [{ name: "ufw", command: `ufw prepend allow ${port}/${protocol}` }]
+    : [
+        {
+          name: `chain INPUT of ${program}`,
+          command: `${program} -I INPUT -p ${protocol} --dport ${port} -j ACCEPT`,
+        },
+      ]
 }
 
-function ruleIn(line: string, lines: readonly string[], datagram: Datagram): Rule {
+function ruleIn(line: string, lines: readonly string[], packet: Packet): Rule {
   // Quoted text, such as a comment, may look like options.
   const words = line
     .replace(/"(?:\\.|[^"\\])*"/g, "text")
@@ -36,7 +42,7 @@ function ruleIn(line: string, lines: readonly string[], datagram: Datagram): Rul
   if (end < 0) return { matches: true, action: { kind: "continue" } }
   const matches = words.slice(0, end).flatMap((word, index) => {
     if (!word.startsWith("-") || word === "-m" || word === "--comment") return []
-    const match = matchOf(word, words[index + 1] ?? "", datagram)
+    const match = matchOf(word, words[index + 1] ?? "", packet)
     return [words[index - 1] === "!" ? not(match) : match]
   })
   const target = words[end + 1] ?? ""
@@ -55,12 +61,13 @@ const targets: Readonly<Record<string, "drop" | "return" | "continue">> = {
   NFLOG: "continue",
 }
 
-function matchOf(option: string, value: string, { source, destination, port, device }: Datagram): Match {
+function matchOf(option: string, value: string, packet: Packet): Match {
+  const { protocol, destination, port, device } = packet
   switch (option) {
     case "-p":
-      return value === "udp" || value === "17"
+      return value === protocol || value === (protocol === "udp" ? "17" : "6")
     case "-s":
-      return isInNetwork(source, value)
+      return isFrom(packet, value)
     case "-d":
       return isInNetwork(destination, value)
     case "-i":

@@ -1,13 +1,16 @@
 /**
- * Follows a peer's first datagram through the input chains of a firewall. A condition that is not understood
- * may or may not match, so a block is reported only if every possible path drops the datagram. The absence
+ * Follows a sender's first packet through the input chains of a firewall. A condition that is not understood
+ * may or may not match, so a block is reported only if every possible path drops the packet. The absence
  * of a block proves nothing.
  */
 import { BlockList, isIP } from "node:net"
 
-/** A UDP datagram that belongs to no tracked connection. Undefined fields may have any value. */
-export interface Datagram {
+/** A packet that belongs to no tracked connection. Undefined fields may have any value. */
+export interface Packet {
+  readonly protocol: "tcp" | "udp"
   readonly source: string | undefined
+  /** Addresses that an undefined source is known not to be. */
+  readonly notFrom?: readonly string[]
   readonly destination: string
   readonly port: number
   readonly device: string | undefined
@@ -26,7 +29,7 @@ export interface Rule {
 }
 
 export interface Block {
-  /** The firewall or chain that drops the datagram. */
+  /** The firewall or chain that drops the packet. */
   readonly name: string
   /** Opens the port. */
   readonly command: string
@@ -34,7 +37,7 @@ export interface Block {
 
 type Outcome = "accept" | "drop" | "return"
 
-/** Returns the chains that the datagram may pass if it is certainly dropped, otherwise undefined. */
+/** Returns the chains that the packet may pass if it is certainly dropped, otherwise undefined. */
 export function droppingChains(
   rulesOf: (chain: string) => readonly Rule[],
   base: string,
@@ -76,6 +79,11 @@ export function isInNetwork(address: string | undefined, network: string): Match
   const list = new BlockList()
   list.addSubnet(first, Number(length ?? bits), family)
   return list.check(address, family)
+}
+
+export function isFrom({ source, notFrom }: Packet, network: string): Match {
+  const host = network.replace(network.includes(":") ? /\/128$/ : /\/32$/, "")
+  return notFrom?.includes(host) ? false : isInNetwork(source, network)
 }
 
 /** `pattern` may end in a wildcard: `*` in nftables, `+` in iptables. */

@@ -1,0 +1,134 @@
+/** Looks at a running service from both sides: its owner lists the ports, and another node tries them. */
+import type { ClusterConfig, NodeConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { serviceOn } from "../../../../protocol/configuration/scope.ts"
+import { err, ok, type Result } from "../../../../protocol/result.ts"
+import { type Entrances, entrancesOn } from "../../../control/clients/addresses.ts"
+import { programsOf } from "../../../control/clients/port-watch.ts"
+import {
+  type ClientQuestion,
+  type Inspection,
+  type Target,
+  targetsMax,
+} from "../../../control/clients/questions.ts"
+import { mayServe, type Socket } from "../../../control/clients/sockets.ts"
+import type { Knock } from "../../../host/kernel/knock.ts"
+import { isEphemeral } from "../../../host/programs/listeners.ts"
+
+export interface Scene {
+  readonly config: ClusterConfig
+  readonly service: ServiceConfig
+  readonly ask: <Answer extends object>(
+    node: NodeConfig,
+    question: ClientQuestion,
+  ) => Promise<Result<Answer, string>>
+}
+
+export interface Sighting extends Entrances {
+  readonly owner: NodeConfig
+  readonly programs: string
+  readonly inside: Inspection | undefined
+  /** Undefined if no node could be the client. */
+  readonly prober: NodeConfig | undefined
+  /** Why `inside` or `prober` is missing. */
+  readonly omissions: readonly string[]
+  /** By `keyOf`. */
+  readonly knocks: ReadonlyMap<string, Knock["outcome"]>
+  /** The addresses that the prober's resolver has for each name. */
+  readonly resolved: ReadonlyMap<string, readonly string[]>
+}
+
+export const keyOf = (address: string, port: number): string => `${address} ${port}`
+
+/** SSH and rpcbind belong to the machine. */
+const machinePorts = [22, 111]
+
+/** The listeners that may turn out to be the service's, for example the published ports of a container. */
+export function possibleSockets(inside: Inspection | undefined): readonly Socket[] {
+  return (inside?.others ?? []).filter(
+    (socket) => !isEphemeral(socket) && !machinePorts.includes(socket.port),
+  )
+}
+
+/** Tries the service's ports and `expected`, or else all possible ones. Keeps the answers of `earlier`. */
+export async function sight(
+  scene: Scene,
+  owner: NodeConfig,
+  expected?: readonly Socket[],
+  earlier?: Sighting,
+): Promise<Sighting> {
+  const { config, service, ask } = scene
+  const entrances = entrancesOn(service, owner)
+  const inspected = await ask<Inspection>(owner, { kind: "client-inspect", service: service.name })
+  const inside = inspected.kind === "ok" ? inspected.value : undefined
+  const omissions = inspected.kind === "ok" ? [] : [`the listeners and the firewall (${inspected.error})`]
+  const isAddressed = entrances.isVirtual || entrances.names.length > 0
+  const possible = possibleSockets(isAddressed ? inside : undefined).filter((socket) =>
+    entrances.local.some((address) => mayServe(socket, address)),
+  )
+  const ports = [...(inside?.sockets ?? []), ...(expected ?? possible)]
+    .flatMap(({ protocol, port }) => (protocol === "tcp" ? [port] : []))
+    // Attempts before the program listens would use up the rate limit.
+    .filter((port) => !inside?.limited.includes(port) || inside.others.some((socket) => socket.port === port))
+  const knocks = new Map([...(earlier?.knocks ?? [])].filter(([, outcome]) => outcome === "answered"))
+  const targets = entrances.addresses
+    .flatMap((address) =>
+      [...new Set(isAddressed ? [0, ...ports] : ports)].map((port): Target => [address, port]),
+    )
+    .filter((target) => !knocks.has(keyOf(...target)))
+  const resolved = new Map<string, readonly string[]>()
+  const seen = {
+    ...entrances,
+    owner,
+    programs: programsOf(serviceOn(service, [owner])),
+    inside,
+    knocks,
+    resolved,
+  }
+  const probers = config.nodes
+    .filter(({ id }) => id !== owner.id)
+    .toSorted((a, b) => Number(b.site === owner.site) - Number(a.site === owner.site))
+  let obstacle: string | undefined
+  for (const prober of earlier?.prober ? [earlier.prober] : probers) {
+    const answers = await knockFrom(scene, prober, targets)
+    if (answers.kind === "error") {
+      obstacle ??= answers.error
+      continue
+    }
+    for (const [index, target] of targets.entries())
+      knocks.set(keyOf(...target), answers.value[index]?.outcome ?? "silent")
+    for (const { record } of entrances.names) {
+      const found = await ask<readonly string[]>(prober, {
+        kind: "client-resolve",
+        service: service.name,
+        record,
+      })
+      if (found.kind === "ok") resolved.set(record, found.value)
+    }
+    return { ...seen, prober, omissions }
+  }
+  return {
+    ...seen,
+    prober: undefined,
+    omissions: [...omissions, `connections, because no node could be the client (${obstacle})`],
+  }
+}
+
+async function knockFrom(
+  { service, ask }: Scene,
+  prober: NodeConfig,
+  all: readonly Target[],
+): Promise<Result<readonly Knock[], string>> {
+  const knocks: Knock[] = []
+  for (let at = 0; at < all.length; at += targetsMax) {
+    const targets = all.slice(at, at + targetsMax)
+    const answer = await ask<readonly Knock[]>(prober, {
+      kind: "client-knock",
+      service: service.name,
+      targets,
+    })
+    if (answer.kind === "error") return answer
+    if (answer.value.some(({ isLocal }) => isLocal)) return err(`${prober.name} has the address itself`)
+    knocks.push(...answer.value)
+  }
+  return ok(knocks)
+}

@@ -1,0 +1,147 @@
+/**
+ * The questions about a service's ports, and those with which a rehearsal makes this node a client. It sends
+ * packets only to addresses that its own configuration has for the service (SPEC LN13.8).
+ */
+import { lookup } from "node:dns/promises"
+import { isIPv6 } from "node:net"
+import { setTimeout as sleep } from "node:timers/promises"
+import * as v from "valibot"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { viewOf } from "../../../protocol/configuration/scope.ts"
+import { reasonOf } from "../../../protocol/result.ts"
+import { type Knock, knock } from "../../host/kernel/knock.ts"
+import { loadNative } from "../../host/kernel/native.ts"
+import { type Ruleset, readOwnRuleset } from "../firewall/ruleset.ts"
+import { allEntrances } from "./addresses.ts"
+import { closedText, type Door, doorsOf, firewallAt, servingSockets } from "./doors.ts"
+import { GapWatch } from "./gap-watch.ts"
+import type { PortWatch } from "./port-watch.ts"
+import { networkId, type Socket, socketsIn } from "./sockets.ts"
+
+/** As many as fit into a question. */
+export const targetsMax = 12
+
+const service = v.string()
+const target = v.tuple([v.string(), v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(65_535))])
+const targets = v.pipe(v.array(target), v.maxLength(targetsMax))
+/** An address and a TCP port. Port 0 stands for a ping. */
+export type Target = v.InferOutput<typeof target>
+
+export const clientQuestion = v.variant("kind", [
+  // What this node knows about the ports of its services.
+  v.object({ kind: v.literal("service-ports") }),
+  // Pairs of a service and its `PortFindings`.
+  v.object({ kind: v.literal("port-findings") }),
+  // An `Inspection`.
+  v.object({ kind: v.literal("client-inspect"), service }),
+  // A `Knock` for each target.
+  v.object({ kind: v.literal("client-knock"), service, targets }),
+  // Begins to measure a gap, during which none of the targets answers.
+  v.object({ kind: v.literal("client-watch"), service, targets }),
+  // Ends that, and returns `gap_ms`.
+  v.object({ kind: v.literal("client-gap"), service }),
+  // The addresses that this machine's resolver has for a name of the service.
+  v.object({ kind: v.literal("client-resolve"), service, record: v.string() }),
+])
+export type ClientQuestion = v.InferOutput<typeof clientQuestion>
+
+/** A service as seen from inside a node. */
+export interface Inspection extends Pick<Ruleset, "limited" | "redirects"> {
+  readonly network: string
+  readonly sockets: readonly Socket[]
+  /** All listeners but those of the agent and of other services. */
+  readonly others: readonly Socket[]
+  /** Those of their doors that the firewall narrows. Undefined if it cannot be read. */
+  readonly doors: readonly JudgedDoor[] | undefined
+}
+
+interface JudgedDoor extends Door {
+  /** Says what drops the packets of every host that is not a node. */
+  readonly closed?: string | undefined
+  /** Only certain networks are admitted. */
+  readonly isRestricted?: boolean | undefined
+}
+
+/** In ms. */
+const timeouts = { knock: 800, lookup: 5_000 }
+
+export function clientAnswers(
+  config: () => ClusterConfig,
+  ports: PortWatch,
+): (question: ClientQuestion) => Promise<object> {
+  const watches = new Map<string, GapWatch>()
+  const answer = async (question: ClientQuestion): Promise<object> => {
+    if (question.kind === "service-ports") return ports.known
+    if (question.kind === "port-findings") return [...(await ports.check())]
+    const { service: name } = question
+    if (question.kind === "client-inspect") return inspect(name, ports)
+    if (question.kind === "client-resolve") return resolve(config(), name, question.record)
+    if (question.kind === "client-knock") return Promise.all(await knockAt(config(), name, question.targets))
+    const earlier = watches.get(name)
+    watches.delete(name)
+    if (question.kind === "client-gap") return { gap_ms: await earlier?.end() }
+    earlier?.cancel()
+    const watch = new GapWatch(async () => {
+      const knocks = await knockAt(config(), name, question.targets)
+      return Promise.any(knocks.map(async (each) => (await each).outcome === "answered" || Promise.reject()))
+    })
+    watches.set(name, watch)
+    if (await watch.attempt()) return {}
+    watch.cancel()
+    return { error: `${name} does not answer` }
+  }
+  return (question) => answer(question).catch((cause) => ({ error: reasonOf(cause) }))
+}
+
+async function knockAt(
+  config: ClusterConfig,
+  name: string,
+  wanted: readonly Target[],
+): Promise<readonly Promise<Knock>[]> {
+  const allowed = allEntrances(config, name).flatMap(({ addresses }) => addresses)
+  for (const [address] of wanted)
+    if (!allowed.includes(address)) throw new Error(`${address} is not an address of service ${name}`)
+  const native = await loadNative()
+  if (native.kind === "error") throw new Error(native.error)
+  return wanted.map(([address, port]) => knock(native.value, address, port, timeouts.knock))
+}
+
+async function resolve(config: ClusterConfig, name: string, record: string): Promise<readonly string[]> {
+  if (!allEntrances(config, name).some(({ names }) => names.some((each) => each.record === record)))
+    throw new Error(`${record} is not a name of service ${name}`)
+  const found = await Promise.race([
+    lookup(record, { all: true }).catch(() => []),
+    sleep(timeouts.lookup, [], { ref: false }),
+  ])
+  return found.map(({ address }) => address)
+}
+
+async function inspect(name: string, ports: PortWatch): Promise<Inspection> {
+  const place = ports.places.find((each) => each.service.name === name)
+  if (place === undefined) throw new Error(`this node has no service ${name}`)
+  const [table, ruleset] = await Promise.all([ports.table(), readOwnRuleset()])
+  const sockets = await servingSockets(place, table)
+  const foreign = await table.foreignTo(
+    viewOf(place.config, place.node.id).services.filter((each) => each.name !== name),
+  )
+  const others = socketsIn(
+    foreign.filter(({ lineage }) => ![process.pid, process.ppid].includes(lineage[0]?.pid ?? 0)),
+  )
+  const blockOf = ruleset && firewallAt(place, ruleset)
+  const doors =
+    blockOf &&
+    doorsOf(place, [...sockets, ...others]).flatMap((door) => {
+      const block = blockOf(door)
+      // These addresses are reserved for documentation, so no rule admits them by name.
+      const isRestricted = blockOf(door, isIPv6(door.address) ? "3fff::1" : "198.51.100.1") !== undefined
+      return isRestricted ? [{ ...door, closed: block && closedText(door, block), isRestricted }] : []
+    })
+  return {
+    network: networkId(),
+    sockets,
+    others,
+    doors,
+    limited: ruleset?.limited ?? [],
+    redirects: ruleset?.redirects ?? true,
+  }
+}

@@ -1,0 +1,132 @@
+// Mistakes that keep clients from a service on its standby: the status or a rehearsal must name each.
+
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { afterAll, expect, it, onTestFinished } from "vitest"
+import { askAboutClients } from "../../../node-agent/cli/agent-client.ts"
+import { useLinkedNodes } from "../../support/virtual-ips/linked-nodes.ts"
+import { startCommand } from "./operator.ts"
+
+const folder = mkdtempSync(join(tmpdir(), "quorumbeat-clients-"))
+afterAll(() => rmSync(folder, { recursive: true }))
+writeFileSync(
+  join(folder, "server.cjs"),
+  `const note = () => require("fs").writeFileSync("${folder}/disturbed", "")
+  for (const port of [80, 9000]) require("net").createServer(note).listen(port, process.argv[2])
+  require("dgram").createSocket("udp4", note).bind(53)`,
+)
+const own = `${folder}/$QUORUMBEAT_NODE`
+const shell = (script: string) => ["/bin/sh", "-c", script]
+const server = {
+  start: shell(
+    `setsid ${process.execPath} ${folder}/server.cjs $(cat ${own}.host) >/dev/null 2>&1 & echo $! >${own}.pid`,
+  ),
+  stop: shell(`[ ! -e ${own}.pid ] || kill $(cat ${own}.pid); rm -f ${own}.pid`),
+  monitor: shell(`[ -e ${own}.pid ] || exit 7`),
+}
+const pointer = { start: shell(`[ ! -e ${own}.denied ]`), monitor: shell(`[ ! -e ${own}.denied ]`) }
+const lab = useLinkedNodes(
+  69,
+  ["a1", "a2"],
+  [
+    {
+      name: "web",
+      keys: { proof: "gate" },
+      resources: [
+        { kind: "ip", name: "ipv4", address: "10.78.69.100/24" },
+        { kind: "ip", name: "ipv6", address: "fd78:69::100/64", device: "eth0" },
+        { kind: "command", name: "server", ...server },
+        { kind: "command", name: "cloud", pointer: true, ...pointer },
+      ],
+    },
+  ],
+)
+const long = { timeout: 300_000 }
+const run = (node: string, line: string) => startCommand(lab.program, lab.cluster.agent(node), line).ended
+const statusOn = (node: string) =>
+  expect.poll(async () => (await run(node, "status")).output, { timeout: 120_000, interval: 3_000 })
+
+async function pair() {
+  const { owner, others } = await lab.settled()
+  await lab.cluster.healthy(120_000)
+  return { owner, standby: others[0] ?? "" }
+}
+
+function firewall(node: string, rules: string): void {
+  const nft = (text: string) => void lab.stage.network.run(node, "nft", ["-f", "-"], text)
+  nft(
+    `table inet own {\nset web { type inet_service; elements = { 80 }; }\nchain input {\ntype filter hook input priority 0\n${rules}\n}\n}\n`,
+  )
+  onTestFinished(() => nft("delete table inet own\n"))
+}
+
+function mistake(file: string, text = ""): void {
+  writeFileSync(join(folder, file), text)
+  onTestFinished(() => rmSync(join(folder, file)))
+}
+
+it("reaches each port on both ways, and the server notices nothing", long, async () => {
+  const { owner, standby } = await pair()
+  const { status, output } = await run(owner, "rehearse --yes --hold 1 --json")
+  expect(status, output).toBe(0)
+  const reached = expect.arrayContaining(["TCP port 80 at 10.78.69.100", "TCP port 9000 at fd78:69::100"])
+  expect(JSON.parse(output).switchovers).toMatchObject(
+    [owner, standby].map((node) => ({
+      client: { node, reached, gap_ms: expect.any(Number) },
+      not_tested: [expect.stringContaining("UDP port 53")],
+    })),
+  )
+  expect(existsSync(join(folder, "disturbed"))).toBe(false)
+})
+
+it(
+  "[S31] reports a firewall that admits only the nodes, but no port that the owner closes too",
+  long,
+  async () => {
+    const { owner, standby } = await pair()
+    const findings = () =>
+      askAboutClients(lab.cluster.agent(owner).node.runtimeDirectory, { kind: "port-findings" })
+    await expect.poll(async () => JSON.stringify(await findings()), { timeout: 60_000 }).toContain("9000")
+    firewall(standby, `ip saddr ${lab.stage.addressOf(owner)} accept\nmeta nfproto ipv4 tcp dport @web drop`)
+    await statusOn(owner).toContain("its firewall drops TCP port 80 (chain inet own input)")
+    firewall(owner, "tcp dport 80 drop")
+    await lab.cluster.healthy(120_000)
+    expect((await lab.serviceAt(owner))?.owner).toBe(owner)
+  },
+)
+
+it("[S31] reports a port that another program has on the standby", long, async () => {
+  const { owner, standby } = await pair()
+  const other = lab.stage.network.spawn(standby, process.execPath, ["-e", "net.createServer().listen(80)"])
+  onTestFinished(() => void other.kill())
+  await statusOn(owner).toContain("TCP port 80 is taken by")
+})
+
+it("fails if the program listens only on the target's own address", long, async () => {
+  const { owner, standby } = await pair()
+  mistake(`${standby}.host`, lab.stage.addressOf(standby))
+  const { status, output } = await run(standby, "rehearse --yes --hold 0")
+  expect(output).toContain(`clients could not reach web on ${standby}: nothing listens on TCP port`)
+  expect(status).toBe(1)
+  expect((await lab.serviceAt(owner))?.owner).toBe(owner)
+})
+
+it("fails if the target cannot set the pointer", long, async () => {
+  const { owner, standby } = await pair()
+  mistake(`${standby}.denied`)
+  const { status, output } = await run(owner, "rehearse --yes --hold 0")
+  expect(output).toContain(`clients could not reach web on ${standby}: pointer cloud is not`)
+  expect(status).toBe(1)
+})
+
+it("[LN13] tries no address that the service does not have", long, async () => {
+  const address = lab.stage.addressOf("client")
+  const { runtimeDirectory } = lab.cluster.agent("a1").node
+  const answer = await askAboutClients(runtimeDirectory, {
+    kind: "client-knock",
+    service: "web",
+    targets: [[address, 80]],
+  })
+  expect(answer).toEqual({ kind: "error", error: `${address} is not an address of service web` })
+})

@@ -1,0 +1,120 @@
+// What a rehearsal and a preflight conclude from the listeners, rules and answers on two nodes.
+
+import { expect, it } from "vitest"
+import { compare, expectedSockets } from "../../../node-agent/cli/rehearse/client/comparison.ts"
+import { keyOf, type Sighting } from "../../../node-agent/cli/rehearse/client/sighting.ts"
+import type { Inspection } from "../../../node-agent/control/clients/questions.ts"
+import type { Socket } from "../../../node-agent/control/clients/sockets.ts"
+import type { MachineFinding } from "../../../node-agent/control/preflight/check.ts"
+import { withPortsCompared } from "../../../node-agent/control/preflight/ports.ts"
+import { assert } from "../../../protocol/assert.ts"
+import { accepted, oneSite, parse } from "../../support/config-builder.ts"
+
+const { nodes } = accepted(parse(oneSite()))
+const address = "10.0.0.50"
+const tcp = (port: number, on = "0.0.0.0", program = "nginx"): Socket => ({
+  protocol: "tcp",
+  port,
+  address: on,
+  program,
+})
+const udp: Socket = { ...tcp(53), protocol: "udp" }
+const closed = (socket: Socket) => [{ ...socket, address, closed: "dropped", isRestricted: true }]
+const named = (wanted: string, found: string) => ({
+  addresses: [wanted],
+  names: [{ record: "web.test", ttl: 10, addresses: [wanted] }],
+  resolved: new Map([["web.test", [found]]]),
+})
+
+type Facts = Partial<Inspection & Sighting> & { readonly answers?: readonly number[] }
+
+function seen(
+  index: number,
+  { answers = [80], sockets = [tcp(80)], others = sockets, doors = [], ...more }: Facts,
+): Sighting {
+  const owner = nodes[index]
+  assert(owner !== undefined, "the site has three nodes")
+  return {
+    owner,
+    prober: nodes[2],
+    local: [address],
+    addresses: [address],
+    isVirtual: true,
+    names: [],
+    programs: "",
+    omissions: [],
+    resolved: new Map(),
+    knocks: new Map(answers.map((port) => [keyOf(address, port), "answered"])),
+    inside: { network: owner.name, sockets, others, doors, limited: [], redirects: false },
+    ...more,
+  }
+}
+
+const admin: Facts = { sockets: [tcp(80), tcp(9000)], doors: closed(tcp(9000)) }
+const loopback: Facts = { sockets: [tcp(80, "127.0.0.1")], answers: [] }
+
+it.each<[string, Facts, Facts, RegExp]>([
+  ["equal nodes", {}, {}, /^$/],
+  ["another program on one node", { others: [tcp(3000)], answers: [80, 3000] }, {}, /^$/],
+  ["a silent port", {}, { answers: [] }, /^fault: .* does not answer n3/],
+  ["loopback on the target", {}, loopback, /^fault: nothing listens on TCP port 80/],
+  ["loopback on both", loopback, loopback, /^fault: nothing listens at/],
+  ["another port", {}, { sockets: [tcp(81)], answers: [81] }, /^fault: .*listens on TCP port 81/],
+  ["a stranger's answer", {}, { sockets: [], others: [tcp(80, "::", "caddy")] }, /^fault: .*taken by caddy/],
+  ["a rule for nodes only", {}, { doors: closed(tcp(80)) }, /^closed: .*except from the cluster's nodes/],
+  [
+    "a rule for one network",
+    {},
+    { doors: [{ ...tcp(80, address), isRestricted: true }] },
+    /^closed: .*some networks/,
+  ],
+  ["a port that both close", admin, admin, /^untested: TCP port 9000[^\n]*$/],
+  ["a closed UDP port", { sockets: [udp] }, { sockets: [udp], doors: closed(udp) }, /^closed: dropped/],
+  [
+    "a bare address without its program",
+    { sockets: [], others: [tcp(80)] },
+    { sockets: [], answers: [0] },
+    /^fault: nothing listens/,
+  ],
+  [
+    "no client",
+    {},
+    { prober: undefined, answers: [], omissions: ["connections"] },
+    /^untested: connections$/,
+  ],
+  ["a stale name", named("10.1.0.1", "10.1.0.1"), named("10.2.0.1", "10.1.0.1"), /^stale: /m],
+  [
+    "a name for other resolvers",
+    named(address, "10.9.0.1"),
+    named(address, "10.9.0.1"),
+    /^untested: the name/,
+  ],
+])("judges %s", (_, before, after, says) => {
+  const home = seen(0, before)
+  const remarks = compare(home, seen(1, after), expectedSockets(home, home.inside))
+  expect(
+    remarks.flatMap(({ kind, text }) => (kind === "reached" ? [] : `${kind}: ${text}`)).join("\n"),
+  ).toMatch(says)
+})
+
+it("expects a published port that vanishes with the service", () => {
+  const published = tcp(8080, "0.0.0.0", "docker-proxy")
+  const home = seen(0, { others: [published, tcp(3000)] })
+  expect(expectedSockets(home, seen(0, { others: [tcp(3000)] }).inside)).toEqual([tcp(80), published])
+})
+
+it.each([
+  ["0.0.0.0", "127.0.0.1", ["problem"]],
+  ["0.0.0.0", "::", ["warning"]],
+  [address, "127.0.0.1", []],
+])("compares a port needed on %s with a listener on %s", (own, other, levels) => {
+  const finding = (network: string, needed: Socket[], foreign: Socket[]): MachineFinding => ({
+    level: "note",
+    subject: "service web",
+    text: "",
+    prevents: [],
+    ports: { service: "web", programs: "", network, needed, foreign },
+  })
+  const all = [finding("n1", [tcp(80, own)], []), finding("n2", [], [tcp(80, other)])]
+  expect(all.flatMap((each) => withPortsCompared(each, all)).map(({ level }) => level)).toEqual(levels)
+})
