@@ -21,12 +21,18 @@ export interface Entrances {
   }[]
 }
 
+export function namesOf({ pointers = [] }: ServiceConfig): readonly DnsResource[] {
+  return pointers.filter((pointer): pointer is DnsResource => "record" in pointer)
+}
+
 export function entrancesOn(service: ServiceConfig, node: NodeConfig): Entrances {
   const there = serviceOn(service, [node])
   const virtual = virtualIpsOf(there, kinds).map(zoned)
-  const names = (there.pointers ?? [])
-    .filter((pointer): pointer is DnsResource => "record" in pointer)
-    .map(({ record, ttl, addresses }) => ({ record, ttl, addresses: addresses ?? virtual }))
+  const names = namesOf(there).map(({ record, ttl, addresses }) => ({
+    record,
+    ttl,
+    addresses: addresses ?? virtual,
+  }))
   const local =
     virtual.length > 0 ? virtual : addressesOf([node]).filter((host) => !isWildcard({ host, port: 0 }))
   return {

@@ -13,8 +13,9 @@ import { type Knock, knock } from "../../host/kernel/knock.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import { type Ruleset, readOwnRuleset } from "../firewall/ruleset.ts"
 import { allEntrances } from "./addresses.ts"
-import { closedText, type Door, doorsOf, firewallAt, servingSockets } from "./doors.ts"
+import { closedText, type Door, doorsOf, firewallAt, type Place, servingSockets } from "./doors.ts"
 import { GapWatch } from "./gap-watch.ts"
+import { secondaryFindings } from "./name-servers.ts"
 import type { PortWatch } from "./port-watch.ts"
 import { networkId, type Socket, socketsIn } from "./sockets.ts"
 
@@ -40,6 +41,8 @@ export const clientQuestion = v.variant("kind", [
   v.object({ kind: v.literal("client-watch"), service, targets }),
   // Ends that, and returns `gap_ms`.
   v.object({ kind: v.literal("client-gap"), service }),
+  // A `CopyFinding` for each secondary name server that lags or is silent.
+  v.object({ kind: v.literal("client-name-servers"), service }),
   // The addresses that this machine's resolver has for a name of the service.
   v.object({ kind: v.literal("client-resolve"), service, record: v.string() }),
 ])
@@ -75,6 +78,7 @@ export function clientAnswers(
     if (question.kind === "port-findings") return [...(await ports.check())]
     const { service: name } = question
     if (question.kind === "client-inspect") return inspect(name, ports)
+    if (question.kind === "client-name-servers") return secondaryFindings(placeOf(name, ports).service)
     if (question.kind === "client-resolve") return resolve(config(), name, question.record)
     if (question.kind === "client-knock") return Promise.all(await knockAt(config(), name, question.targets))
     const earlier = watches.get(name)
@@ -116,9 +120,14 @@ async function resolve(config: ClusterConfig, name: string, record: string): Pro
   return found.map(({ address }) => address)
 }
 
-async function inspect(name: string, ports: PortWatch): Promise<Inspection> {
+function placeOf(name: string, ports: PortWatch): Place {
   const place = ports.places.find((each) => each.service.name === name)
   if (place === undefined) throw new Error(`this node has no service ${name}`)
+  return place
+}
+
+async function inspect(name: string, ports: PortWatch): Promise<Inspection> {
+  const place = placeOf(name, ports)
   const [table, ruleset] = await Promise.all([ports.table(), readOwnRuleset()])
   const sockets = await servingSockets(place, table)
   const foreign = await table.foreignTo(

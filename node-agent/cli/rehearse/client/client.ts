@@ -26,6 +26,8 @@ const retryInterval = 250
 /** In ms. An agent names the reason for a failing pointer after 30 s. */
 const pointerPatience = 45_000
 
+const isFault = ({ kind }: Remark): boolean => kind !== "reached" && kind !== "untested"
+
 export class Client {
   readonly #options: ClientOptions
   /** The service before the trip. Undefined after `end`. */
@@ -145,7 +147,8 @@ export class Client {
       const pointers = this.#pointerRemarks(owner)
       now = await sight(this.#options, owner, this.#expected, now)
       const remarks = [...pointers, ...compare(home, now, this.#expected)]
-      const faults = remarks.filter(({ kind }) => kind !== "reached" && kind !== "untested")
+      if (remarks.every((remark) => !isFault(remark))) remarks.push(...(await this.#nameServerRemarks(now)))
+      const faults = remarks.filter(isFault)
       if (!isCurrent()) return
       if (faults.length === 0) {
         const gap = await this.#takeGap()
@@ -162,6 +165,15 @@ export class Client {
       if (final !== undefined) return this.#fail(owner.name, final.text)
       await sleep(retryInterval)
     }
+  }
+
+  async #nameServerRemarks({ owner, names }: Sighting): Promise<readonly Remark[]> {
+    if (names.length === 0) return []
+    const { ask, service } = this.#options
+    const answer = await ask<readonly Remark[]>(owner, { kind: "client-name-servers", service: service.name })
+    return answer.kind === "ok"
+      ? answer.value
+      : [{ kind: "untested", text: `the secondary name servers (${answer.error})` }]
   }
 
   #pointerRemarks(owner: NodeConfig): readonly Remark[] {
