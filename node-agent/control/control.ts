@@ -349,6 +349,7 @@ export class Control {
     this.#problems.see(status, performance.now())
     this.#showEverySecond(status)
     this.#fences.see(status.peers)
+    this.#services.watchdog.see(report.host.watchdog)
     this.#hooks.see(status)
     this.#history.see(status, wallTimeOf(at))
     this.#metrics?.see(report, this.#machine.faults)

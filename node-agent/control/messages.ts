@@ -102,6 +102,7 @@ export type ControlEvent = Extract<
       | "question-answered"
       | "machine-checked"
       | "firewall-checked"
+      | "watchdog-checked"
   }
 >
 

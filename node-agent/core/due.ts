@@ -74,6 +74,8 @@ const table: readonly Row[] = [
   serviceDue.plugs,
   serviceDue.leftovers,
   serviceDue.savedGate,
+  serviceDue.watchdogReport,
+  serviceDue.reset,
   quorumDue.sealing,
   serviceDue.fenceCalls,
   { run: coordinate, next: nextCoordination },

@@ -37,7 +37,7 @@ import { Gate } from "../host/kernel/gate/gate.ts"
 import { bootId } from "../host/kernel/machine-identity.ts"
 import { Orphans } from "../host/kernel/orphans.ts"
 import { ServiceManager } from "../host/kernel/service-manager.ts"
-import { Watchdog } from "../host/kernel/watchdog.ts"
+import { Watchdog } from "../host/kernel/watchdog/watchdog.ts"
 import { kinds } from "../resources/kinds.ts"
 import { gateAtStart, gateChanged, writeGate } from "./gated-services.ts"
 import { Housekeeper } from "./housekeeping.ts"
@@ -310,6 +310,7 @@ class Agent {
   #createWatchdog(): Watchdog {
     return new Watchdog({
       native: this.#options.native,
+      stateDirectory: this.#options.stateDirectory,
       configured: () => this.#node.self.watchdog,
       deliver: (event) => this.#deliver(event),
     })

@@ -10,7 +10,7 @@ import type { LeaseFiles } from "../host/files/lease.ts"
 import type { StateWriter } from "../host/files/state.ts"
 import type { HostEffect, RightsClock } from "../host/kernel/clock.ts"
 import type { Gate } from "../host/kernel/gate/gate.ts"
-import type { Watchdog } from "../host/kernel/watchdog.ts"
+import type { Watchdog } from "../host/kernel/watchdog/watchdog.ts"
 import type { Housekeeper } from "./housekeeping.ts"
 import type { KeyRotation } from "./key-rotation.ts"
 import type { Links } from "./links.ts"
@@ -75,6 +75,7 @@ export function perform(parts: Performers, effect: HostEffect): void {
     case "set-watchdog":
     case "pause-watchdog":
     case "resume-watchdog":
+    case "test-watchdog":
       parts.watchdog.carryOut(effect)
       break
     case "feed-watchdog":

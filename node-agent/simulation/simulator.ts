@@ -276,6 +276,7 @@ export class Simulator {
       case "set-watchdog":
       case "pause-watchdog":
       case "resume-watchdog":
+      case "test-watchdog":
       case "feed-watchdog":
       case "disarm-watchdog":
         this.watchdogs.carryOut(host, effect)

@@ -33,7 +33,7 @@ export const bounds = {
   /** Fits 32 bits on the wire. */
   version: 2 ** 32 - 1,
   nodeId: 65_535,
-  /** Ten minutes. A takeover waits for three timeouts, which is then half an hour. */
+  /** Ten minutes. A takeover waits for four timeouts, which is then 40 minutes. */
   watchdogSeconds: 600,
   /** An hour and a day. Anything longer is probably a mistake in the unit. */
   resourceTimeout: 3_600_000,

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { monotonicNow, RightsClock, rawClock } from "../../node-agent/host/kernel/clock.ts"
 import { Gate } from "../../node-agent/host/kernel/gate/gate.ts"
 import { loadNative } from "../../node-agent/host/kernel/native.ts"
-import { Watchdog } from "../../node-agent/host/kernel/watchdog.ts"
+import { Watchdog } from "../../node-agent/host/kernel/watchdog/watchdog.ts"
 import {
   type AdjustedInstant,
   after,
@@ -136,6 +136,7 @@ const converted = (deadline: Instant): AdjustedInstant =>
 
 const watchdog = new Watchdog({
   native,
+  stateDirectory: "/run",
   configured: () => ({ device: "/dev/watchdog0", timeout: millis(Number(softdogTimeout) * 1000) }),
   deliver: (event) => {
     if (event.kind === "watchdog-failed") throw new Error(event.reason)

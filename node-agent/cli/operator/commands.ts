@@ -29,6 +29,7 @@ import { removeNode } from "./remove-node.ts"
 import { printCopies, reinitReplica, restartInstances } from "./replicas.ts"
 import { removeService } from "./services.ts"
 import { movingAlong } from "./target-site.ts"
+import { testWatchdog } from "./test-watchdog.ts"
 
 const lastingOrders = `A stop, mode, move, standby or maintenance holds until you change it, also after a restart of all agents and at other sites.
 The command works on any node. It returns when all nodes have stored it, or names those that have not.`
@@ -163,6 +164,7 @@ export const node = command("node", {
     ),
     online: onNode("node-online", "let the node run services again; this alone causes no failback"),
     remove: removeNode,
+    "test-watchdog": testWatchdog,
     adopt: coreAction({
       summary:
         "take over the identity of the node whose state is on this machine, after moving its disk to new hardware. " +

@@ -16,7 +16,7 @@ export function watchdogRisk(next: ClusterConfig, service: ServiceConfig): Risk 
   const armed = next.nodes.filter(({ watchdog }) => watchdog !== undefined && watchdog.onDemand !== true)
   return [
     `A watchdog fences ${service.name}. The node that runs it is reset if its agent is killed or hangs, or if it ` +
-      `loses quorum and cannot stop the service within ${seconds} s. The agent loads softdog on a node without a device.` +
+      `fails to stop the service, or loses quorum and cannot stop it within ${seconds} s. The agent loads softdog on a node without a device.` +
       (armed.length === 0
         ? ""
         : ` On ${armed.map(({ name }) => name).join(", ")} the watchdog also runs while the node is idle.`) +

@@ -1,5 +1,6 @@
 import { gateFaultText } from "../../core/step/obstacle.ts"
 import type { StatusAnswer } from "../../status/report/answer.ts"
+import { testText } from "../../status/verdict/watchdogs.ts"
 import { paint } from "../colour.ts"
 
 export function hostLines({ status, host, age_ms }: StatusAnswer): readonly string[] {
@@ -71,11 +72,14 @@ function gateLines(gate: StatusAnswer["host"]["gate"]): readonly string[] {
 }
 
 function watchdogLine(watchdog: NonNullable<StatusAnswer["host"]["watchdog"]>): string {
-  const { device, state, kind, identity, timeout_s, nowayout, caused_last_boot, reason } = watchdog
+  const { device, state, kind, identity, timeout_s, nowayout, caused_last_boot, reason, backup, test } =
+    watchdog
   const words = [
     `${device} ${state === "failed" ? paint("bad", "FAILED") : state}`,
     ...(identity === "" ? [] : [`${identity} (${kind})`]),
     ...(timeout_s === undefined ? [] : [`timeout ${timeout_s} s`]),
+    ...(backup === undefined ? [] : [backup.device ? "softdog as backup" : `no backup (${backup.reason})`]),
+    ...(test === undefined ? [] : [testText(test)]),
     ...(nowayout ? ["nowayout: stopping the agent resets the machine"] : []),
     ...(caused_last_boot ? ["it caused the last reset"] : []),
     ...(reason === "" ? [] : [reason]),

@@ -8,6 +8,7 @@ import type { ServiceOutlook } from "../../status/report/outlook.ts"
 import type { NodeHealth, NodeStatus } from "../../status/report/status.ts"
 import { dataWords, undetectedWords } from "../../status/verdict/services/copies.ts"
 import { pagingWarnings } from "../../status/verdict/setup-faults.ts"
+import { watchdogWarnings } from "../../status/verdict/watchdogs.ts"
 import { deferredWords, duration, shownReason } from "../../status/verdict/words.ts"
 import { paint } from "../colour.ts"
 import { labelled, table } from "../table.ts"
@@ -39,7 +40,7 @@ export function formatDetails(answer: StatusAnswer, config: ClusterConfig | unde
     ...rightsLines(status),
     ...labelled(
       paint("warning", "warnings"),
-      [...pagingWarnings(answer), ...warningsIn(status, now)].flatMap(withFix),
+      [...pagingWarnings(answer), ...watchdogWarnings(answer), ...warningsIn(status, now)].flatMap(withFix),
     ),
     "",
     ...hostLines(answer),

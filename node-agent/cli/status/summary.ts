@@ -8,6 +8,7 @@ import type { StatusAnswer } from "../../status/report/answer.ts"
 import type { NodeStatus, ServiceEntry } from "../../status/report/status.ts"
 import { pagingWarnings } from "../../status/verdict/setup-faults.ts"
 import { explainsOutage, judge, type Verdict } from "../../status/verdict/verdict.ts"
+import { watchdogWarnings } from "../../status/verdict/watchdogs.ts"
 import { deferredWords, listOf, shownReason } from "../../status/verdict/words.ts"
 import { paint } from "../colour.ts"
 import { labelled, table } from "../table.ts"
@@ -35,7 +36,7 @@ export function formatSummary(answer: StatusAnswer, config: ClusterConfig | unde
     ...labelled("witness", witnessLines(status)),
     ...labelled(
       paint("warning", "warnings"),
-      [...pagingWarnings(answer), ...warningsIn(status, now)].flatMap(withFix),
+      [...pagingWarnings(answer), ...watchdogWarnings(answer), ...warningsIn(status, now)].flatMap(withFix),
     ),
   ].join("\n")
 }

@@ -56,6 +56,11 @@ const commandSchema = v.variant("kind", [
     destroyed: v.optional(v.array(v.pipe(name, v.transform(siteId)))),
     stopsServices: v.optional(v.boolean()),
   }),
+  v.object({
+    kind: v.literal("watchdog-test"),
+    isTrial: v.optional(v.boolean()),
+    isForced: v.optional(v.boolean()),
+  }),
   v.object({ kind: v.picklist(["witness-accept", "witness-reclaim", "machine-adopt", "cluster-end"]) }),
   v.object({
     kind: v.literal("quorum-force"),

@@ -25,6 +25,8 @@ export function commandWords(command: OperatorCommand, config: ClusterConfig): s
       return command.kind
     case "quorum-force":
       return command.isTrial === true ? undefined : `${command.kind} ${command.off.map(nameOf).join(",")}`
+    case "watchdog-test":
+      return command.isTrial === true ? undefined : command.kind
     case "ticket-move":
       return `${command.kind} ${command.ticket} ${command.to}`
     case "service-move":

@@ -5,7 +5,8 @@ import { withPointers } from "../../../protocol/configuration/kind.ts"
 import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { checksOn } from "../../core/service/checks/runs.ts"
-import { isUnstoppable, watchdogProblem } from "../../host/kernel/watchdog-device.ts"
+import { isUnstoppable } from "../../host/kernel/watchdog/drivers.ts"
+import { watchdogProblem } from "../../host/kernel/watchdog/preflight.ts"
 import { keepalivedUse } from "../../resources/command/keepalived-scripts.ts"
 import { wrappedProblems } from "../../resources/command/wrapped.ts"
 import { anyDriverOf } from "../../resources/drivers.ts"
@@ -95,10 +96,10 @@ export async function checkMachine(
       ),
     ),
   ])
-  const device = checklist.watchdog ? self.watchdog?.device : undefined
-  const text = device === undefined ? undefined : await watchdogProblem(device)
-  if (device !== undefined && isUnstoppable(device)) {
-    const warning = `${device} has nowayout, so stopping the agent resets this node, even if it is idle`
+  const watchdog = checklist.watchdog ? self.watchdog : undefined
+  const text = watchdog && (await watchdogProblem(watchdog))
+  if (watchdog !== undefined && isUnstoppable(watchdog.device)) {
+    const warning = `${watchdog.device} has nowayout, so stopping the agent resets this node, even if it is idle`
     found.unshift([{ level: "warning", subject: "watchdog", text: warning, prevents: [] }])
   }
   if (text === undefined) return found.flat()

@@ -33,6 +33,7 @@ import { OldServices } from "./replaced/old-services.ts"
 import { keepProofsOf } from "./sequence/monitor-proof.ts"
 import { ServiceRunner } from "./service.ts"
 import { removeServiceFiles } from "./service-files.ts"
+import { WatchdogKeeper } from "./watchdog.ts"
 
 export interface RunnersOptions {
   readonly config: ClusterConfig
@@ -52,6 +53,7 @@ export class ServiceRunners {
   readonly ports: PortWatch
   readonly oldServices: OldServices
   readonly guards: UnitGuards
+  readonly watchdog: WatchdogKeeper
   readonly #options: RunnersOptions
   readonly #runners = new Map<ServiceName, ServiceRunner>()
   #config: ClusterConfig
@@ -73,6 +75,7 @@ export class ServiceRunners {
       runningEpoch: (service) => this.get(service)?.runningEpoch,
       ask: (node, text) => command({ kind: "ask", node, text }),
     })
+    this.watchdog = new WatchdogKeeper(options.emit)
     this.oldServices = new OldServices(options.emit)
     this.guards = new UnitGuards({
       runtimeDirectory: options.runtimeDirectory,
@@ -209,10 +212,20 @@ export class ServiceRunners {
   async shutDown(): Promise<void> {
     this.oldServices.end()
     await this.#changes
+    const { services } = viewOf(this.#config, this.#options.node.id)
+    const fenced = new Set(services.filter(({ proof }) => proof.kind === "watchdog").map(({ name }) => name))
+    if (fenced.size === 0) this.#releaseWatchdog()
     await dependentsFirst(this.#config, [...this.#runners.values()], async (runner) => {
-      if (!this.#mustStay(runner.name)) await runner.shutDown()
+      if (this.#mustStay(runner.name)) return
+      await runner.shutDown()
+      if (runner.isStopped && fenced.delete(runner.name) && fenced.size === 0) this.#releaseWatchdog()
     })
     await this.guards.settled()
+  }
+
+  #releaseWatchdog(): void {
+    if (this.oldServices.failedStops.length === 0)
+      void this.watchdog.release(this.#config, this.#options.node.id)
   }
 
   /** A dependent has failed to stop. Addresses go all the same, because no data is lost without them. */

@@ -295,6 +295,10 @@ export class ServiceRunner {
     await this.#last
   }
 
+  get isStopped(): boolean {
+    return this.#activity === "stopped"
+  }
+
   /** A change may fix a broken stop, so checks may prove a clone or an inherited service stopped. */
   async #hasEnded(): Promise<boolean> {
     if (this.#options.clone === undefined && this.#options.isInherited !== true) return false

@@ -42,6 +42,8 @@ import { onPointersChecked, onReachabilityChecked, sendPointerFaults } from "./p
 import { onOldServiceReport, reportLeftovers } from "./replace.ts"
 import { driveReplicas, onReplicaReport } from "./replicas/instance.ts"
 import { watchSites } from "./replicas/site-watch.ts"
+import { endNeedlessReset } from "./resets/failed-stop.ts"
+import { reportWatchdog } from "./resets/reports.ts"
 import type { ServiceStep } from "./state.ts"
 import { onSuspended } from "./suspend.ts"
 import {
@@ -50,6 +52,7 @@ import {
   onWatchdogArmed,
   onWatchdogFailed,
   onWatchdogResumed,
+  onWatchdogTestEnded,
 } from "./watchdog.ts"
 
 /** Events that no lower layer handles. */
@@ -146,6 +149,11 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
       return onSuspended(step, event.slept)
     case "watchdog-armed":
       return onWatchdogArmed(step, event)
+    case "watchdog-test-ended":
+      return onWatchdogTestEnded(step, event.test)
+    case "watchdog-checked":
+      step.node.isWatchdogShared = event.isShared
+      return
     case "watchdog-resumed":
       return onWatchdogResumed(step)
     case "watchdog-failed":
@@ -185,6 +193,8 @@ export const serviceDue = {
   plugs: { run: reportPlugs, next: noWakeUp },
   leftovers: { run: reportLeftovers, next: noWakeUp },
   savedGate: { run: reportSavedGate, next: noWakeUp },
+  watchdogReport: { run: reportWatchdog, next: noWakeUp },
+  reset: { run: endNeedlessReset, next: noWakeUp },
   pointers: { run: sendPointerFaults, next: noWakeUp },
   checks: { run: sendChecks, next: noWakeUp },
   leaving: { run: leaveOn, next: nextLeaveWork },

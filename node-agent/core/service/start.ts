@@ -39,6 +39,7 @@ export function startServices(
     hasLeftovers: undefined,
     addedServices: undefined,
     firewall: undefined,
+    isWatchdogShared: undefined,
     expectedObstacles: undefined,
     pointers: undefined,
     checks: undefined,

@@ -22,7 +22,7 @@ import {
   type SiteId,
   type Ticket,
 } from "../../../protocol/units.ts"
-import { resetSurelyAfter } from "../../../protocol/watchdog.ts"
+import { fullWait, resetSurelyAfter, statedWait } from "../../../protocol/watchdog.ts"
 import type { DurableState } from "./durable.ts"
 
 export interface ServiceTerms {
@@ -86,7 +86,10 @@ export function termsIn(config: ClusterConfig): readonly ServiceTerms[] {
       tickets: [service.ticket],
       sites: [...sites].sort(),
       witness: [config.witness !== undefined && sites.length > 1],
-      fencedAfter: fencedAfter(config, service, service.nodes) ?? null,
+      fencedAfter:
+        timeouts.length > 0
+          ? statedWait(millis(Math.max(...timeouts)), config.timings.rho)
+          : (fencedAfter(config, service, service.nodes) ?? null),
       ...(new Set(timeouts).size > 1 ? { watchdogs: timeouts } : {}),
     }
   })
@@ -118,6 +121,11 @@ export function fencedAfter(
     default:
       return never(proof)
   }
+}
+
+/** The wait that former terms ask for. They do not name their proof, so the current one is assumed. */
+export function formerWait({ timings }: ClusterConfig, { proof }: ServiceConfig, stated: Millis): Millis {
+  return proof.kind === "watchdog" ? fullWait(stated, timings.rho) : stated
 }
 
 /** Terms of previous files that may still apply, from the durable record. */

@@ -1,5 +1,5 @@
 /** What the real-time process reports about itself and its machine, beside the state of the core. */
-import type { LinkId } from "../../core/step/events.ts"
+import type { LinkId, WatchdogResult } from "../../core/step/events.ts"
 
 /** The real-time process's report about itself, in addition to the node's status. */
 export interface HostStatus {
@@ -110,6 +110,21 @@ export interface WatchdogReport {
   readonly caused_last_boot: boolean
   readonly feeds: number
   readonly reason: string
+  /** The softdog that runs beside a hardware device, or why there is none. */
+  readonly backup?: { readonly device?: string; readonly reason?: string } | undefined
+  /** The last test of this device on this machine. */
+  readonly test?: WatchdogTest | undefined
+}
+
+export interface WatchdogTest {
+  readonly result: WatchdogResult
+  /** Wall time in ms. */
+  readonly at: number
+  readonly timeout_s: number
+  /** From the last feed until the reset, or until the agent gave up. */
+  readonly after_ms: number
+  /** The reset before this boot was this test. */
+  readonly caused_last_boot?: boolean
 }
 
 export type GateState =

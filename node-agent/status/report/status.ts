@@ -56,6 +56,7 @@ import {
 import { type ReachStatus, reachStatus } from "../../core/service/pointers/faults.ts"
 import { type LeftoverStatus, leftoverStatus } from "../../core/service/replace.ts"
 import { type ReplicationStatus, replicationStatus } from "../../core/service/replicas/status.ts"
+import { type WatchdogStatus, watchdogStatus } from "../../core/service/resets/reports.ts"
 import { findingsOf, type ServiceFinding } from "../../core/service/strays/findings.ts"
 import type { NodeState } from "../../core/state.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
@@ -93,7 +94,12 @@ export interface NodeHealth {
   readonly uplink: string | undefined
 }
 
-export interface NodeStatus extends GateStatus, LeftoverStatus, ForceStatus, Partial<Outlook> {
+export interface NodeStatus
+  extends GateStatus,
+    WatchdogStatus,
+    LeftoverStatus,
+    ForceStatus,
+    Partial<Outlook> {
   readonly cluster: string
   readonly node: {
     readonly id: number
@@ -326,6 +332,7 @@ function snapshotOf(node: NodeState, now: Instant): NodeStatus {
     faulty_disks: faultyDisks(node),
     ...leftoverStatus(node),
     ...gateStatus(node),
+    ...watchdogStatus(node),
     ...forceStatus(node, now),
     maintenance: node.ordered.maintenance === true,
     orders: ordersStatus(node),

@@ -19,6 +19,7 @@ import { pointerProblems } from "./services/pointers.ts"
 import { setupFaults } from "./setup-faults.ts"
 import { stalledWrites } from "./site-loss.ts"
 import type { Problem } from "./verdict.ts"
+import { watchdogFaults } from "./watchdogs.ts"
 
 type Status = StatusAnswer["status"]
 
@@ -66,6 +67,7 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
     ...services.flatMap(({ name, safety }) =>
       (safety?.problems ?? []).map((detail) => problemOf({ code: "fencing-fault", service: name, detail })),
     ),
+    ...watchdogFaults(answer),
     ...(status.saved_gates ?? []).map(({ node, file, is_listing: isListing }) =>
       problemOf({ code: "gate-saved", node, file, isListing }),
     ),

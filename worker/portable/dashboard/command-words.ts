@@ -23,6 +23,7 @@ const phrases: Readonly<Record<string, (subject: string, target: string) => stri
   "quorum-force": (off) => `force quorum without ${off}`,
   "witness-reclaim": () => "reclaim this node's key at the witness",
   "cluster-end": () => "end the cluster, and keep its services running",
+  "watchdog-test": () => "let the watchdog reset this node as a test",
   "machine-adopt": () => "bind this node to this machine",
 }
 

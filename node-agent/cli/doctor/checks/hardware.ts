@@ -1,6 +1,10 @@
 /** Kernel, memory, CPUs and watchdog. */
+
 import { release } from "node:os"
+import type { StatusAnswer } from "../../../status/report/answer.ts"
+import type { WatchdogReport } from "../../../status/report/host-status.ts"
 import { profileFaults } from "../../../status/verdict/profile.ts"
+import { testText, watchdogFaults, watchdogWarnings } from "../../../status/verdict/watchdogs.ts"
 import { asRoot, type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
 import type { Machine } from "../machine.ts"
 
@@ -200,14 +204,8 @@ export const hardwareChecks: readonly Check[] = [
     why: "A watchdog resets a machine that hangs, so that its services may start elsewhere.",
     find: (machine) => {
       const { agent, node, list, read } = machine
-      const own = agent?.host.watchdog
-      if (own?.state === "failed")
-        return [
-          fail(`${own.device}: ${own.reason}`, "fuser -v /dev/watchdog*; another process may have it open"),
-        ]
-      if (own?.caused_last_boot === true)
-        return [warn(`${own.device} has reset this machine`, "journalctl -b -1 -e; find out why it hung")]
-      if (own !== undefined) return [pass(`${own.device} is ${own.state}, ${own.kind}`)]
+      const ofSite = agent === undefined ? [] : watchdogFindings(agent)
+      if (ofSite.length > 0) return ofSite
       if (node !== undefined) return node.self.watchdog === undefined ? [] : withAgent(machine, () => [])
       return list("/sys/class/watchdog").map((name) =>
         pass(`${name} (${read(`/sys/class/watchdog/${name}/identity`) ?? "unknown"}) is available`),
@@ -215,3 +213,35 @@ export const hardwareChecks: readonly Check[] = [
     },
   },
 ]
+
+function watchdogFindings(agent: StatusAnswer): readonly Finding[] {
+  const own = agent.host.watchdog
+  return [
+    ...(own === undefined || own.test?.result === "failed" ? [] : [ownWatchdog(own)]),
+    ...watchdogFaults(agent).map(({ text, fix = "" }) => fail(text, fix)),
+    ...watchdogWarnings(agent).map(({ text, fix = "" }) => warn(text, fix)),
+  ]
+}
+
+function ownWatchdog({
+  device,
+  state,
+  kind,
+  reason,
+  caused_last_boot,
+  backup,
+  test,
+}: WatchdogReport): Finding {
+  if (state === "failed")
+    return fail(
+      `${device}: ${reason}`,
+      reason.includes("EBUSY")
+        ? "fuser -v /dev/watchdog*; another process may have it open"
+        : "correct that, or name another device from /sys/class/watchdog in cluster.toml",
+    )
+  if (caused_last_boot && !test?.caused_last_boot)
+    return warn(`${device} has reset this machine`, "journalctl -b -1 -e; find out why it hung")
+  if (backup?.reason !== undefined && test === undefined)
+    return warn(`${device} has no backup: ${backup.reason}`, "make softdog available, and restart the agent")
+  return pass(`${device} is ${state}, ${kind}${test === undefined ? "" : `, ${testText(test)}`}`)
+}

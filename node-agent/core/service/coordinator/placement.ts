@@ -14,7 +14,7 @@ import type { View } from "../../quorum/state.ts"
 import { ticketEpochIn } from "../../replicated/activation-epoch.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { isConfirmedOff } from "../../replicated/confirmations.ts"
-import { fencedAfter } from "../../step/service-terms.ts"
+import { fencedAfter, formerWait } from "../../step/service-terms.ts"
 import { nameOf } from "../../step/step.ts"
 import { oldTermsOf } from "../../ticket/edited-services.ts"
 import { isDataLost, isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
@@ -31,6 +31,7 @@ import { awaitedPositions } from "../replicas/candidates.ts"
 import { whyLeftToSilentSite } from "../replicas/handover.ts"
 import { preparationOf } from "../replicas/preparation.ts"
 import { currentAssignment } from "../replicas/sets.ts"
+import { canBeReset } from "../resets/failed-stop.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { isCleared } from "../strays/cleared.ts"
@@ -267,7 +268,9 @@ function marginOf(
   const own = fencedAfter(node.config, service, suspects)
   const previous = oldTermsOf(node, service)
   if (own === undefined || previous === undefined) return own
-  return previous.fencedAfter === null ? undefined : millis(Math.max(own, previous.fencedAfter))
+  return previous.fencedAfter === null
+    ? undefined
+    : millis(Math.max(own, formerWait(node.config, service, previous.fencedAfter)))
 }
 
 /** Nodes that may run the service, under old configuration files as well. */
@@ -369,7 +372,9 @@ export function reasonOf(
       return { code, nodes: placement.nodes.map((id) => nameOf(node, id)) }
     }
     case "turn-off":
-      return placement.node !== node.self.id && isOperatorNeeded(node, placement.node)
+      return placement.node !== node.self.id &&
+        isOperatorNeeded(node, placement.node) &&
+        !canBeReset(node.view, placement.node, service)
         ? stopFailed(node, service, placement.node)
         : { code: "fencing-owner", node: nameOf(node, placement.node) }
   }

@@ -1,8 +1,9 @@
 /**
  * Services that a member cannot stop (SPEC S24). They may still run there, so they start nowhere else.
  *
- * The coordinator fences that member if it has a fence device and the others keep quorum without it. The
- * member's other services are moved first. Otherwise operators are alerted.
+ * The coordinator fences that member if the others keep quorum without it: with a fence device, or else with
+ * its watchdog, if that fences the service (SPEC WD8). The member's other services are moved first.
+ * Otherwise operators are alerted.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -13,9 +14,10 @@ import { layoutsOf, siteStanding } from "../../quorum/rights.ts"
 import type { View } from "../../quorum/state.ts"
 import { hypothesisOf } from "../plan/hypothesis.ts"
 import { planOf } from "../plan/plan.ts"
+import { canBeReset, orderReset } from "../resets/failed-stop.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
-import { fenceNodes, hasDevice } from "./fencing.ts"
+import { fenceNodes, hasDevice, isOperatorNeeded } from "./fencing.ts"
 import { hasFailedStops, isRunning, strayOn, stuckOn } from "./stuck.ts"
 
 /** 1 min: long enough for the other services to stop, even if a stop fails once and is retried. */
@@ -24,10 +26,11 @@ const fencingDelay = millis(60_000)
 /** The member to fence, so that a service that it cannot stop runs elsewhere, and only there. */
 export function condemned(node: ServiceState, now: Instant): NodeId | undefined {
   const { view, config } = node
-  if (view === undefined || config.fences === undefined || !hasFailedStops(node, now)) return undefined
+  if (view === undefined || (config.fences ?? view.watchdogs) === undefined || !hasFailedStops(node, now))
+    return undefined
   for (const service of config.services) {
     const member = strayOn(node, view, service) ?? blockerOf(node, view, service, now)
-    if (member !== undefined && canBeSpared(node, view, member)) return member
+    if (member !== undefined && canBeSpared(node, view, member, service)) return member
   }
   return undefined
 }
@@ -50,9 +53,14 @@ function blockerOf(node: ServiceState, view: View, service: ServiceConfig, now: 
     : undefined
 }
 
-/** Whether a device can fence the member, and the others then still have quorum. */
-export function canBeSpared(node: ServiceState, view: View, member: NodeId): boolean {
-  if (!hasDevice(node, member)) return false
+/** Whether the member can be fenced for this service, and the others then still have quorum. */
+export function canBeSpared(node: ServiceState, view: View, member: NodeId, service: ServiceConfig): boolean {
+  return (
+    (hasDevice(node, member) || canBeReset(view, member, service)) && keepsQuorumWithout(node, view, member)
+  )
+}
+
+export function keepsQuorumWithout(node: ServiceState, view: View, member: NodeId): boolean {
   const rest = view.voters.filter((voter) => voter !== member)
   const standing = siteStanding(layoutsOf(node, view), rest).kind
   return standing === "majority-alone" || (standing === "needs-witness" && node.health.uplink === "ok")
@@ -67,10 +75,12 @@ export function condemnedFor(node: ServiceState, now: Instant): readonly TimedCo
 const condemnation = (member: NodeId): TimedCondition => ({ what: `turn-off:${member}`, wait: fencingDelay })
 
 /** Called in each step of the coordinator while a service cannot be stopped on the member. */
-export function turnOff(step: ServiceStep, member: NodeId): void {
+export function turnOff(step: ServiceStep, member: NodeId, service: ServiceConfig): void {
   const { node, now } = step
-  if (hasOnlyStuckServices(node, member) || hasLasted(node, condemnation(member), now))
-    fenceNodes(step, [member])
+  if (!hasOnlyStuckServices(node, member) && !hasLasted(node, condemnation(member), now)) return
+  fenceNodes(step, [member])
+  if (member !== node.self.id && isOperatorNeeded(node, member) && canBeReset(node.view, member, service))
+    orderReset(step, member, service.name)
 }
 
 function hasOnlyStuckServices(node: ServiceState, member: NodeId): boolean {

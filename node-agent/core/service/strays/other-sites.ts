@@ -19,7 +19,7 @@ export function indispensableStray(node: ServiceState): Stray | undefined {
   if (view === undefined || !hasFailedStops(node, node.steppedAt)) return undefined
   for (const service of config.services) {
     const member = strayOn(node, view, service)
-    if (member !== undefined && hasOwnerElsewhere(node, service) && !canBeSpared(node, view, member))
+    if (member !== undefined && hasOwnerElsewhere(node, service) && !canBeSpared(node, view, member, service))
       return { service: service.name, node: member, incarnation: view.incarnations.get(member) ?? 0 }
   }
   return undefined

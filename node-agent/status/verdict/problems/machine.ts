@@ -17,6 +17,7 @@ import { theNode, thisNode } from "./targets.ts"
 
 type CheckResults = { check: string; nodes: readonly string[] }
 
+const testWatchdog = command("quorumbeat node test-watchdog")
 const repairDisk = "Free some space, or repair the disk."
 
 export const machineProblems = {
@@ -84,6 +85,32 @@ export const machineProblems = {
       `the saved firewall of ${node} contains the gate's tables and may fail to load: ${file}`,
     fix: ({ node, file, isListing }) => `On ${node}: ${savedGateRemedy({ file, isListing })}`,
     paging: pages("saved-firewall-has-gate", theNode),
+  }),
+  "watchdog-untested": entry<{ nodes: readonly string[] }>({
+    means: "A watchdog has not reset its machine in a test. This is only listed under `warnings`.",
+    severity: "warning",
+    text: ({ nodes }) => `the watchdog is untested on ${nodes.join(", ")}`,
+    fix: () => remedy`Let it reset one node at a time. Run there: ${testWatchdog}`,
+    paging: noIncident("because the watchdog still fences", ({ nodes }) =>
+      nodes.map((node) => theNode({ node })),
+    ),
+  }),
+  "watchdog-test-failed": entry<OfNode>({
+    means: "A watchdog did not reset its machine in a test.",
+    severity: "warning",
+    text: ({ node }) => `the watchdog of ${node} did not reset the machine in its test`,
+    fix: ({ node }) =>
+      remedy`Enable the reset in the firmware or hypervisor, or use another device. Then run on ${node}: ${testWatchdog}`,
+    paging: pages("watchdog-failed", theNode),
+  }),
+  "watchdog-shared": entry<OfNode>({
+    means: "systemd is set to feed the agent's watchdog.",
+    severity: "warning",
+    text: ({ node }) =>
+      `systemd on ${node} has RuntimeWatchdogSec, and would feed the watchdog of a killed agent`,
+    fix: ({ node }) =>
+      remedy`On ${node}, set RuntimeWatchdogSec=0 in systemd's system.conf, and run: ${command("systemctl daemon-reexec")}`,
+    paging: pages("machine-fault", theNode),
   }),
   "health-port-unbound": entry<OfNode & OfService & Detailed & { port: number }>({
     means: "The node cannot listen on a health port.",

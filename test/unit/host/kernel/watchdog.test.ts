@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { type Native, NativeFailure } from "../../../../node-agent/host/kernel/native.ts"
-import { Watchdog } from "../../../../node-agent/host/kernel/watchdog.ts"
+import { Watchdog } from "../../../../node-agent/host/kernel/watchdog/watchdog.ts"
 import { millis } from "../../../../protocol/units.ts"
 import { eventually, temporaryDirectory } from "../../control/fixtures.ts"
 

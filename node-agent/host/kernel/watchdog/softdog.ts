@@ -1,0 +1,87 @@
+/** The kernel's own watchdog. It stands in for a missing device, and backs up any other (SPEC WD1, WD7). */
+import { execFile } from "node:child_process"
+import { constants, existsSync } from "node:fs"
+import { open } from "node:fs/promises"
+import { promisify } from "node:util"
+import { defaults } from "../../../../protocol/configuration/profiles.ts"
+import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
+import { listOptional, readOptional } from "../optional-files.ts"
+import { described, identities, isUnstoppable } from "./drivers.ts"
+
+/** A device with another name is a specific one, which softdog must not stand in for. */
+export function lacksWatchdog(device: string | undefined): boolean {
+  return device === defaults.watchdogDevice && !existsSync(device)
+}
+
+export function isSoftdog(device: string): boolean {
+  return described(device, "identity") === identities.softdog
+}
+
+/** Returns the problem, if any. Hardware drivers are never loaded, because some reset healthy machines. */
+export function modprobe(...parameters: readonly string[]): Promise<string | undefined> {
+  return promisify(execFile)("modprobe", parameters, { timeout: 10_000 }).then(
+    () => undefined,
+    (cause) => `softdog cannot be loaded: ${reasonOf(cause).trim().split("\n").at(-1)}`,
+  )
+}
+
+/** Makes softdog the default device. Returns the problem, if any. */
+export async function loadSoftdog(): Promise<string | undefined> {
+  const missing = `there is no ${defaults.watchdogDevice}`
+  const problem = await modprobe("softdog")
+  if (problem !== undefined) return `${missing}, and ${problem}`
+  return existsSync(defaults.watchdogDevice) ? undefined : `${missing}, although softdog is loaded`
+}
+
+/** Loads softdog if necessary, and returns its device or why it cannot back up `device`. */
+export async function softdogBeside(device: string): Promise<Result<string, string>> {
+  const unloaded = softdogDevice() === undefined ? await modprobe("softdog", "nowayout=0") : undefined
+  const softdog = softdogDevice()
+  if (softdog === undefined) return err(unloaded ?? "softdog is not listed in /sys/class/watchdog")
+  if (isUnstoppable(softdog) && !isUnstoppable(device)) return err("softdog has nowayout")
+  const problem = await softdogProblem()
+  return problem === undefined ? ok(softdog) : err(problem)
+}
+
+function softdogDevice(): string | undefined {
+  return listOptional("/sys/class/watchdog")
+    .map((name) => `/dev/${name}`)
+    .find(isSoftdog)
+}
+
+/** sysfs hides softdog's options. The kernel's log has them until it wraps, and then the files decide. */
+export async function softdogProblem(): Promise<string | undefined> {
+  const logged = softdogDevice() === undefined ? "" : await softdogLog()
+  const files = ["/lib", "/run", "/etc"].flatMap((top) =>
+    listOptional(`${top}/modprobe.d`)
+      .filter((name) => name.endsWith(".conf"))
+      .map((name) => `${top}/modprobe.d/${name}`),
+  )
+  const settings = [...files, "/proc/cmdline"].map((file) => readOptional(file) ?? "")
+  return hasNoBoot([...settings, logged].join("\n"))
+    ? "softdog has soft_noboot=1, so it never resets the machine; reload it without that option"
+    : undefined
+}
+
+/** `text` has lines of modprobe.d, the kernel's command line and its log. The last setting counts. */
+export function hasNoBoot(text: string): boolean {
+  const setting =
+    /(?:^[ \t]*options[ \t]+softdog\b.*|^[^#\n]*softdog(?:\.|: initialized\. ))soft[_-]noboot=(\d+)/gm
+  return Number([...text.matchAll(setting)].at(-1)?.[1] ?? 0) !== 0
+}
+
+async function softdogLog(): Promise<string> {
+  const log = await open("/dev/kmsg", constants.O_RDONLY | constants.O_NONBLOCK).catch(() => undefined)
+  if (log === undefined) return ""
+  const buffer = Buffer.alloc(8192)
+  let lines = ""
+  for (;;) {
+    // Each read returns one record, and fails with EAGAIN after the last.
+    const { bytesRead } = await log.read(buffer).catch(() => ({ bytesRead: 0 }))
+    if (bytesRead === 0) break
+    const record = buffer.toString("latin1", 0, bytesRead)
+    if (record.includes("softdog")) lines += record
+  }
+  await log.close()
+  return lines
+}
