@@ -3,6 +3,7 @@
  * every way; half a minute per scenario. Then the gate on each system of `gate/systems.ts`; the name `gate` selects
  * all of those. Exit status 0 only if each came out as expected.
  */
+
 import { mkdirSync } from "node:fs"
 import { join } from "node:path"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
@@ -19,6 +20,7 @@ import { serveFiles } from "./nfs.ts"
 import { nameOf, scenarios } from "./scenarios.ts"
 import { serialFigures } from "./serial-figures.ts"
 import { judge } from "./verdict.ts"
+import { resetByWatchdogs } from "./watchdogs.ts"
 
 async function main(parameters: readonly string[]): Promise<number> {
   const names = parameters.filter((each) => !each.startsWith("--"))
@@ -79,8 +81,8 @@ async function main(parameters: readonly string[]): Promise<number> {
   return wrong === 0 ? 0 : 1
 }
 
-/** Two machines each, with a page of the manual as their scenario. */
-const pairs = { drbd: replicateDisk, nfs: serveFiles }
+/** Two machines each. */
+const pairs = { drbd: replicateDisk, nfs: serveFiles, watchdogs: resetByWatchdogs }
 
 async function passes(name: string, run: () => Promise<void>): Promise<boolean> {
   try {

@@ -15,6 +15,7 @@ export function clusterFiles(
   workplace: string,
   service: string,
   nodeKeys = "",
+  otherTimings: Partial<typeof slowTimings> = {},
 ): Readonly<Record<string, string>> {
   const file = (name: string) => join(workplace, `${name}.key`)
   const publicKeys = ["a1", "a2"].map((name) => made(createNodeKey(file(name))))
@@ -30,7 +31,9 @@ public_key = "${publicKey}"
 ${nodeKeys}
 `,
   )
-  const timings = Object.entries(slowTimings).map(([name, value]) => `${name} = ${value}\n`)
+  const timings = Object.entries({ ...slowTimings, ...otherTimings }).map(
+    ([name, value]) => `${name} = ${value}\n`,
+  )
   const site = '[[site]]\nname = "here"\ntie_breaker = "a1"\n'
   const text = (name: string) => readFileSync(file(name), "utf8")
   return {

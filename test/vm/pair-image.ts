@@ -23,6 +23,8 @@ const modules = ["crc32c_generic", "virtio_pci", "virtio_blk", "virtio_net", "nf
 export interface PairContents {
   /** Kernel modules to load at boot. */
   readonly modules: readonly string[]
+  /** Kernel modules that are only put into /modules. */
+  readonly unloaded?: readonly string[]
   /** Packages of this machine, with their dependencies. */
   readonly packages?: readonly string[]
   /** Packages that are downloaded and unpacked, without their dependencies. */
@@ -44,6 +46,7 @@ export async function makePairImage(workplace: string, contents: PairContents): 
   const order = [...modules, ...contents.modules].flatMap((name) =>
     installWithDependencies(name, join(root, "modules")),
   )
+  for (const name of contents.unloaded ?? []) installWithDependencies(name, join(root, "modules"))
   writeFileSync(join(root, "modules/order"), `${[...new Set(order)].join("\n")}\n`)
   copyFileSync(join(import.meta.dirname, "guest-pair.sh"), join(root, "init"))
   chmodSync(join(root, "init"), 0o755)

@@ -43,7 +43,8 @@ export class PairedMachine {
     this.#folder = folder
   }
 
-  async boot(): Promise<void> {
+  /** `hardware` has further options for QEMU. */
+  async boot(hardware: readonly string[] = []): Promise<void> {
     const [own, other] = [this.#number, 3 - this.#number].map((number) => this.#path(`cable${number}`))
     const disks = Object.entries(diskBytes).flatMap(([name, bytes]) => {
       const file = this.#path(name === "data" && this.#sharesData ? name : `${name}${this.#number}`)
@@ -70,7 +71,7 @@ export class PairedMachine {
     ]
     this.#process = new Child({
       name: this.name,
-      program: ["qemu-system-x86_64", ...parameters],
+      program: ["qemu-system-x86_64", ...parameters, ...hardware],
       logFile: this.#path(`${this.name}.log`),
     })
     this.#printed = ""
@@ -108,6 +109,15 @@ export class PairedMachine {
     monitor.write(`set_link cable ${state}\n`)
     await once(monitor, "data")
     monitor.end()
+  }
+
+  /** Waits until QEMU has exited, as it does at a reset with `-no-reboot`. */
+  async exited(): Promise<void> {
+    await waitFor(
+      { what: `${this.name}: its reset`, limit: timeout },
+      () => this.#serial?.destroyed || undefined,
+    )
+    await this.#process?.ended
   }
 
   async cutPower(): Promise<void> {

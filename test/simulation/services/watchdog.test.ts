@@ -56,7 +56,7 @@ describe("the watchdog of a node", () => {
       true,
     )
     expect(world.watchdogs.resets.map(({ node }) => node)).toEqual([1])
-    expect(world.now - from).toBeGreaterThan(3 * timeout)
+    expect(world.now - from).toBeGreaterThan(4 * timeout)
     expect(world.violations).toEqual([])
   })
 
@@ -173,7 +173,7 @@ test.each([
     // The first seed that shows it. If the source changes, the next ones are tried as well.
     from: 6,
     file: "protocol/watchdog.ts",
-    find: "const timeoutsToReset = 3",
+    find: "const timeoutsToReset = 4",
     replace: "const timeoutsToReset = 0",
   },
 ] as const)("[WD5] without it the oracle objects: $rule", async ({ layout, from, file, find, replace }) => {

@@ -101,6 +101,9 @@ const cases: { readonly [Code in ProblemCode]: Case<Code> } = {
   "key-outdated": ["restart-blocked n1 own", {}],
   "profile-unsuited": ["profile-unsuited n1 own", { step: "Boot another kernel" }],
   "gate-missing": ["gate-missing n1 own", {}],
+  "watchdog-untested": ["- n1, - n2", { nodes: ["n1", "n2"] }],
+  "watchdog-test-failed": ["watchdog-failed n2", {}],
+  "watchdog-shared": ["machine-fault n2", {}],
   "gate-saved": ["saved-firewall-has-gate n2", { isListing: true }],
   "health-port-unbound": ["health-port-unbound n1 own", { port: 8008 }],
   "check-failing": [

@@ -3,9 +3,10 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { type Native, NativeFailure } from "../../../../node-agent/host/kernel/native.ts"
 import { Watchdog } from "../../../../node-agent/host/kernel/watchdog/watchdog.ts"
+import { err, ok } from "../../../../protocol/result.ts"
 import { millis } from "../../../../protocol/units.ts"
 import { eventually, temporaryDirectory } from "../../control/fixtures.ts"
 
@@ -16,9 +17,11 @@ interface Driver {
   /** The timeout that the device uses instead of the requested one. */
   readonly grants?: (seconds: number) => number
   readonly refuses?: number
+  readonly requests?: unknown[]
 }
 
 const [getSupport, getBootStatus, setTimeout_, getTimeout] = [0x80285700, 0x80045702, 0xc0045706, 0x80045707]
+const keepAlive = 0x80045705
 const setOptions = 0x80045704
 
 function nativeOf({ options = 0x8180, identity = "i6300ESB timer", ...driver }: Driver): Native {
@@ -27,6 +30,7 @@ function nativeOf({ options = 0x8180, identity = "i6300ESB timer", ...driver }: 
     declare: (name) => {
       expect(name).toBe("ioctl")
       return (_descriptor, request, bytes) => {
+        driver.requests?.push(request)
         if (request === driver.refuses) throw new NativeFailure("ioctl", 25)
         if (!(bytes instanceof Buffer)) throw new Error("ioctl takes bytes")
         if (request === getSupport) {
@@ -43,14 +47,15 @@ function nativeOf({ options = 0x8180, identity = "i6300ESB timer", ...driver }: 
   }
 }
 
-function watchdogOf(driver: Driver | undefined, timeoutSeconds = 5, descriptions = "/nowhere") {
+function watchdogOf(driver: Driver | undefined, timeoutSeconds = 5, sys = "/nowhere") {
   const device = join(temporaryDirectory(), "watchdog")
   writeFileSync(device, "")
   const reported: string[] = []
   const watchdog = new Watchdog({
+    stateDirectory: temporaryDirectory(),
     native: driver === undefined ? undefined : nativeOf(driver),
     configured: () => ({ device, timeout: millis(timeoutSeconds * 1000) }),
-    descriptions,
+    sys,
     deliver: (event) =>
       reported.push(event.kind === "watchdog-failed" ? `failed: ${event.reason}` : event.kind.slice(9)),
   })
@@ -132,6 +137,7 @@ describe("the watchdog", () => {
       { options: 0x8080 },
       "its driver stops the watchdog when the device is closed, so it would not notice a killed agent",
     ],
+    ["only raises an alarm", { options: 0x8580 }, "it only raises an alarm, and never resets the machine"],
     ["refuses a timeout", { refuses: setTimeout_ }, "ioctl: ENOTTY: inappropriate ioctl for device"],
   ] as const)("[WD1] is stopped again if its driver %s", (_what, driver, reason) => {
     const { watchdog, told, written } = watchdogOf(driver)
@@ -145,11 +151,11 @@ describe("the watchdog", () => {
     const without = watchdogOf(undefined)
     without.watchdog.arm()
     expect(without.told).toEqual(["failed: its timeout cannot be set: the C library cannot be called"])
-    const descriptions = temporaryDirectory()
-    mkdirSync(join(descriptions, "watchdog0"))
-    writeFileSync(join(descriptions, "watchdog0", "max_timeout"), "4\n")
-    writeFileSync(join(descriptions, "watchdog0", "nowayout"), "1\n")
-    const short = watchdogOf({}, 5, descriptions)
+    const sys = temporaryDirectory()
+    mkdirSync(join(sys, "class/watchdog/watchdog0"), { recursive: true })
+    writeFileSync(join(sys, "class/watchdog/watchdog0", "max_timeout"), "4\n")
+    writeFileSync(join(sys, "class/watchdog/watchdog0", "nowayout"), "1\n")
+    const short = watchdogOf({}, 5, sys)
     short.watchdog.arm()
     expect(short.told).toEqual(["failed: the device allows a timeout of 4 s at most, not 5 s"])
     expect(short.watchdog.report?.nowayout).toBe(true)
@@ -160,6 +166,7 @@ describe("the watchdog", () => {
     const reported: string[] = []
     const device = join(temporaryDirectory(), "missing")
     const watchdog = new Watchdog({
+      stateDirectory: temporaryDirectory(),
       native: nativeOf({}),
       configured: () => ({ device, timeout: millis(5_000) }),
       deliver: (event) => reported.push("reason" in event ? event.reason : "armed"),
@@ -186,6 +193,7 @@ describe("the watchdog", () => {
   it("[H21] that a live change has named is reported before it is armed", () => {
     let device = "/dev/former"
     const watchdog = new Watchdog({
+      stateDirectory: temporaryDirectory(),
       ...{ native: undefined, deliver: () => undefined },
       configured: () => ({ device, timeout: millis(5_000) }),
     })
@@ -193,9 +201,60 @@ describe("the watchdog", () => {
     expect(watchdog.report).toMatchObject({ device, state: "closed" })
   })
 
+  it("[WD1] of IPMI announces nothing, has no boot status, and starts only at a feed", () => {
+    const requests: unknown[] = []
+    const { watchdog, told } = watchdogOf({ identity: "IPMI", options: 0, refuses: getBootStatus, requests })
+    watchdog.arm()
+    expect([told, requests.at(-1)]).toEqual([["armed"], keepAlive])
+  })
+
+  it("[WD5] [WD7] of Intel has softdog beside it, or else a shorter timeout", async () => {
+    const softdog = watchdogOf({})
+    for (const [means, expected] of [
+      [ok(softdog.device), { timeout_s: 6, backup: { device: softdog.device } }],
+      [err("missing"), { timeout_s: 4, backup: { reason: "missing" } }],
+    ] as const) {
+      const { watchdog } = watchdogOf({ identity: "iTCO_wdt" }, 6)
+      watchdog.arm(undefined, { softdog: means, reset: vi.fn() })
+      expect(watchdog.report).toMatchObject({ state: "armed", ...expected })
+      await watchdog.disarm()
+    }
+    expect(softdog.written()).toBe("V")
+  })
+
+  it("[WD7] is replaced by the agent if it is overdue, but not while it is paused", () => {
+    vi.useFakeTimers()
+    onTestFinished(() => void vi.useRealTimers())
+    const reset = vi.fn()
+    const { watchdog } = watchdogOf({})
+    watchdog.arm(undefined, { reset })
+    watchdog.carryOut({ kind: "pause-watchdog" })
+    vi.advanceTimersByTime(60_000)
+    watchdog.carryOut({ kind: "resume-watchdog" })
+    vi.advanceTimersByTime(4_000)
+    watchdog.feed()
+    vi.advanceTimersByTime(9_000)
+    expect(reset).not.toHaveBeenCalled()
+    vi.advanceTimersByTime(2_000)
+    expect(reset).toHaveBeenCalledOnce()
+  })
+
+  it("[WD9] fails a test that the machine survives, and is fed again", { timeout: 60_000 }, async () => {
+    const { watchdog, told } = watchdogOf({}, 1)
+    watchdog.arm()
+    watchdog.carryOut({ kind: "test-watchdog" })
+    await expect.poll(() => told, { timeout: 50_000 }).toEqual(["armed", "test-ended"])
+    watchdog.feed()
+    await eventually(() => watchdog.report?.feeds === 1)
+    await watchdog.disarm()
+    watchdog.arm()
+    expect(watchdog.report?.test).toMatchObject({ result: "failed", timeout_s: 1 })
+  })
+
   it("reports a feed that fails", async () => {
     const reported: string[] = []
     const watchdog = new Watchdog({
+      stateDirectory: temporaryDirectory(),
       native: nativeOf({}),
       configured: () => ({ device: "/dev/full", timeout: millis(5_000) }),
       deliver: (event) => reported.push("reason" in event ? event.reason : "armed"),
