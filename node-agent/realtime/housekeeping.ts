@@ -12,7 +12,7 @@ import { monotonicNow, type RightsClock, wallNow } from "../host/kernel/clock.ts
 import type { Gate } from "../host/kernel/gate/gate.ts"
 import type { RealtimeReport } from "../host/kernel/realtime.ts"
 import type { ServiceManager } from "../host/kernel/service-manager.ts"
-import type { Watchdog } from "../host/kernel/watchdog/watchdog.ts"
+import type { Watchdog } from "../host/watchdog/watchdog.ts"
 import type { HostStatus } from "../status/report/host-status.ts"
 import type { Links } from "./links.ts"
 import { RateWatch } from "./rate-watch.ts"

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { monotonicNow, RightsClock, rawClock } from "../../node-agent/host/kernel/clock.ts"
 import { Gate } from "../../node-agent/host/kernel/gate/gate.ts"
 import { loadNative } from "../../node-agent/host/kernel/native.ts"
-import { Watchdog } from "../../node-agent/host/kernel/watchdog/watchdog.ts"
+import { Watchdog } from "../../node-agent/host/watchdog/watchdog.ts"
 import {
   type AdjustedInstant,
   after,

@@ -1,11 +1,11 @@
-/** The control process's part in the watchdog: it looks at systemd, and acts for a dead agent (SPEC WD3, WD10). */
+/** Checks whether systemd wants the watchdog, and stops the watchdog of a dead agent (SPEC WD3, WD10). */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { attempt } from "../../../protocol/result.ts"
 import type { NodeId } from "../../../protocol/units.ts"
-import { WatchdogDevice } from "../../host/kernel/watchdog/device.ts"
-import { isWantedBySystemd } from "../../host/kernel/watchdog/systemd.ts"
+import { WatchdogDevice } from "../../host/watchdog/device.ts"
+import { isWantedBySystemd } from "../../host/watchdog/systemd.ts"
 import type { WatchdogReport } from "../../status/report/host-status.ts"
 import type { ControlEvent } from "../messages.ts"
 
@@ -32,9 +32,9 @@ export class WatchdogKeeper {
   }
 
   /**
-   * Called once the agent is gone and all that the watchdog fences has stopped. The next agent has to wait for
-   * the node's other services, however slow, so the timer is stopped. With `nowayout` that only feeds it, so it
-   * is repeated until this process exits. No other agent has the device, because this process holds the lock.
+   * Called once the agent is gone and all that the watchdog fences has stopped. The next agent has to wait
+   * for the node's other services, however slow, so the timer is stopped. With `nowayout` that only feeds
+   * it, so it is repeated until this process exits. The lock keeps other agents from the device until then.
    */
   async release(config: ClusterConfig, self: NodeId): Promise<void> {
     const { services, clones } = viewOf(config, self)

@@ -105,6 +105,7 @@ export const slow: readonly string[] = [
   "simulation/services/status",
   "simulation/services/unable",
   "simulation/services/watchdog",
+  "simulation/services/watchdog-resets",
   "simulation/services/what-if",
   "simulation/status/blackout",
   "simulation/status/idle-work",

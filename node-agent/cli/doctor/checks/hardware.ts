@@ -235,9 +235,7 @@ function ownWatchdog({
   if (state === "failed")
     return fail(
       `${device}: ${reason}`,
-      reason.includes("EBUSY")
-        ? "fuser -v /dev/watchdog*; another process may have it open"
-        : "correct that, or name another device from /sys/class/watchdog in cluster.toml",
+      "correct that, or name another device in cluster.toml; if it is busy: fuser -v /dev/watchdog*",
     )
   if (caused_last_boot && !test?.caused_last_boot)
     return warn(`${device} has reset this machine`, "journalctl -b -1 -e; find out why it hung")

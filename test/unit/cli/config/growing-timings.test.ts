@@ -82,7 +82,7 @@ describe("invite", () => {
     expect(active.timings).toMatchObject({ lease: 700, mandateTtl: 1_700 })
     expect(active.nodes.slice(0, 2).map(({ watchdog }) => watchdog?.timeout)).toEqual([9_000, 3_000])
     expect(raisedTimingsLines(before.active, active)[0]).toMatch(
-      /1550 to 1700, timeout_s of the watchdogs to 3.* by watchdog 3\d{3} ms$/,
+      /1550 to 1700, timeout_s of the watchdogs to 3.* by watchdog 4\d{3} ms$/,
     )
   })
 })

@@ -5,11 +5,11 @@
  * that is still alive when both should have fired resets the machine itself.
  */
 import { writeFileSync } from "node:fs"
-import { attempt, type Result, reasonOf } from "../../../../protocol/result.ts"
-import type { Millis } from "../../../../protocol/units.ts"
-import { timeoutsToFire } from "../../../../protocol/watchdog.ts"
-import type { WatchdogReport } from "../../../status/report/host-status.ts"
-import type { Native } from "../native.ts"
+import { attempt, type Result, reasonOf } from "../../../protocol/result.ts"
+import type { Millis } from "../../../protocol/units.ts"
+import { timeoutsToFire } from "../../../protocol/watchdog.ts"
+import type { WatchdogReport } from "../../status/report/host-status.ts"
+import type { Native } from "../kernel/native.ts"
 import { WatchdogDevice } from "./device.ts"
 import { isKernelWatchdog } from "./drivers.ts"
 import { isSoftdog, softdogBeside } from "./softdog.ts"

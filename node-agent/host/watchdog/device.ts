@@ -1,6 +1,6 @@
 /** An open watchdog device, and its calls from linux/watchdog.h. Methods throw if the driver refuses. */
 import { closeSync, constants, openSync, write, writeSync } from "node:fs"
-import { int32, type Native, unlessRefused } from "../native.ts"
+import { int32, type Native, unlessRefused } from "../kernel/native.ts"
 import { identities, onlyAlarms } from "./drivers.ts"
 
 /** `_IOR` and `_IOWR` values, the same on x64 and arm64. */
@@ -75,7 +75,7 @@ export class WatchdogDevice {
     write(this.#descriptor, feedByte, done)
   }
 
-  /** Stops the timer (magic close). With `nowayout` it only feeds. The device is closed even after an error. */
+  /** Stops the timer (magic close). With `nowayout` it only feeds. Closes even after an error. */
   stop(): void {
     try {
       writeSync(this.#descriptor, magicByte)

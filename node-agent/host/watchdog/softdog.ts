@@ -3,9 +3,9 @@ import { execFile } from "node:child_process"
 import { constants, existsSync } from "node:fs"
 import { open } from "node:fs/promises"
 import { promisify } from "node:util"
-import { defaults } from "../../../../protocol/configuration/profiles.ts"
-import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
-import { listOptional, readOptional } from "../optional-files.ts"
+import { defaults } from "../../../protocol/configuration/profiles.ts"
+import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
+import { listOptional, readOptional } from "../kernel/optional-files.ts"
 import { described, identities, isUnstoppable } from "./drivers.ts"
 
 /** A device with another name is a specific one, which softdog must not stand in for. */

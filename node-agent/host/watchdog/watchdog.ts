@@ -8,14 +8,14 @@
  * hangs, the device fires, which is the intended result.
  */
 
-import type { WatchdogConfig } from "../../../../protocol/configuration/cluster.ts"
-import { attempt, codeOf, reasonOf } from "../../../../protocol/result.ts"
-import { type Millis, millis } from "../../../../protocol/units.ts"
-import { resetTime, slowDeviceSeconds } from "../../../../protocol/watchdog.ts"
-import type { NodeEffect } from "../../../core/step/effects.ts"
-import type { NodeEvent } from "../../../core/step/events.ts"
-import type { WatchdogReport } from "../../../status/report/host-status.ts"
-import type { Native } from "../native.ts"
+import type { WatchdogConfig } from "../../../protocol/configuration/cluster.ts"
+import { attempt, codeOf, reasonOf } from "../../../protocol/result.ts"
+import { type Millis, millis } from "../../../protocol/units.ts"
+import { resetTime, slowDeviceSeconds } from "../../../protocol/watchdog.ts"
+import type { NodeEffect } from "../../core/step/effects.ts"
+import type { NodeEvent } from "../../core/step/events.ts"
+import type { WatchdogReport } from "../../status/report/host-status.ts"
+import type { Native } from "../kernel/native.ts"
 import { Backup, type BackupMeans, backupFor } from "./backup.ts"
 import { WatchdogDevice } from "./device.ts"
 import { driverProblem, identities, isUnstoppable } from "./drivers.ts"

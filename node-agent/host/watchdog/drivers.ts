@@ -6,9 +6,9 @@
  */
 import { existsSync, realpathSync, statSync } from "node:fs"
 import { basename } from "node:path"
-import { tryOr } from "../../../../protocol/result.ts"
-import type { Millis } from "../../../../protocol/units.ts"
-import { readOptional } from "../optional-files.ts"
+import { tryOr } from "../../../protocol/result.ts"
+import type { Millis } from "../../../protocol/units.ts"
+import { readOptional } from "../kernel/optional-files.ts"
 
 export const identities = {
   softdog: "Software Watchdog",

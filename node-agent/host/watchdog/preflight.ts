@@ -1,6 +1,6 @@
 /** Checks a watchdog before the configuration relies on it (SPEC WD1). */
 import { existsSync } from "node:fs"
-import type { WatchdogConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { WatchdogConfig } from "../../../protocol/configuration/cluster.ts"
 import { driverProblem, isInUse } from "./drivers.ts"
 import { isSoftdog, lacksWatchdog, modprobe, softdogProblem } from "./softdog.ts"
 import { isWantedBySystemd } from "./systemd.ts"

@@ -4,17 +4,24 @@
  * Nothing can be written at the reset. So the agent keeps storing how long the machine has survived since the
  * last feed, and the agent of the next boot takes the last value as the time to the reset.
  */
+
 import { uptime } from "node:os"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { parseJson } from "../../../../protocol/json.ts"
-import { tryOr } from "../../../../protocol/result.ts"
-import type { Millis } from "../../../../protocol/units.ts"
-import { firesWithin } from "../../../../protocol/watchdog.ts"
-import type { WatchdogTest } from "../../../status/report/host-status.ts"
-import { replaceFile } from "../../files/replace.ts"
-import { bootId, type MachineIdentity, machineDifference, readMachineIdentity } from "../machine-identity.ts"
-import { readOptional } from "../optional-files.ts"
+import { parseJson } from "../../../protocol/json.ts"
+import { tryOr } from "../../../protocol/result.ts"
+import type { Millis } from "../../../protocol/units.ts"
+import { firesWithin } from "../../../protocol/watchdog.ts"
+import type { WatchdogTest } from "../../status/report/host-status.ts"
+import { replaceFile } from "../files/replace.ts"
+import { wallNow } from "../kernel/clock.ts"
+import {
+  bootId,
+  type MachineIdentity,
+  machineDifference,
+  readMachineIdentity,
+} from "../kernel/machine-identity.ts"
+import { readOptional } from "../kernel/optional-files.ts"
 
 interface Stored {
   readonly machine: MachineIdentity
@@ -37,7 +44,7 @@ export interface Boot {
 const thisBoot = (): Boot => ({
   machine: readMachineIdentity(),
   id: bootId(),
-  at: Date.now() - uptime() * 1000,
+  at: wallNow() - uptime() * 1000,
 })
 
 /** In ms. This is also the precision of the measured time. */
@@ -76,7 +83,7 @@ export class TestRecord {
     try {
       while (!signal.aborted) {
         const times = {
-          at: Date.now(),
+          at: wallNow(),
           timeout_s: timeout / 1000,
           after_ms: Math.round(performance.now() - from),
         }

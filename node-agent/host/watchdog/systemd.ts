@@ -1,8 +1,8 @@
-/** With RuntimeWatchdogSec, systemd keeps trying to open a watchdog, and feeds it once the agent is killed. */
+/** With RuntimeWatchdogSec, systemd keeps trying to open a watchdog, and feeds it once the agent dies. */
 import { execFile } from "node:child_process"
 import { existsSync } from "node:fs"
 import { promisify } from "node:util"
-import { defaults } from "../../../../protocol/configuration/profiles.ts"
+import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { kernelName } from "./drivers.ts"
 
 /** Asks systemd, because the setting need not be in a file. Undefined if systemd does not answer. */
