@@ -94,13 +94,9 @@ export interface NodeHealth {
   readonly uplink: string | undefined
 }
 
-export interface NodeStatus
-  extends GateStatus,
-    WatchdogStatus,
-    LeftoverStatus,
-    ForceStatus,
-    Partial<Outlook> {
+export interface NodeStatus extends GateStatus, LeftoverStatus, ForceStatus, Partial<Outlook> {
   readonly cluster: string
+  readonly watchdogs?: WatchdogStatus["watchdogs"]
   readonly node: {
     readonly id: number
     readonly name: string

@@ -56,7 +56,8 @@ test("[R13] [LC8] the timeout of a service that was added live applies", () => {
 })
 
 test("[R13] a node whose stop keeps failing goes after 30 s and twice the timeout", () => {
-  const world = started(cluster(1, limited("db", 10_000)))
+  // With the watchdog as its fencing, the node would be reset before that (WD8).
+  const world = started(cluster(1, limited("db", 10_000, { proof: "operator" })))
   world.services.stopFailing.add("1:db")
   world.event(world.host(1).id, { kind: "stop-requested" })
   world.run(49_000)

@@ -96,7 +96,7 @@ describe("[S21] the grade", () => {
         failedAt: undefined,
       }
     }
-    expect(graded(watched, armed)).toMatchObject({ grade, problems: [], takeover_ms: 18_324 })
+    expect(graded(watched, armed)).toMatchObject({ grade, problems: [], takeover_ms: 23_897 })
   })
 
   test("[WD1] status names nodes without an armed watchdog", () => {
