@@ -86,7 +86,9 @@ async function startWhenIdle(directory: string, isForced: boolean | undefined): 
 function unsettled({ node, services, clones = [] }: NodeStatus): string | undefined {
   const active =
     services.find(({ owner, state }) => owner === node.name && state !== "stopped") ??
-    clones.find(({ instances }) => instances.some((each) => each.node === node.name && each.state !== "stopped"))
+    clones.find(({ instances }) =>
+      instances.some((each) => each.node === node.name && each.state !== "stopped"),
+    )
   if (active !== undefined) return `${active.name} has not stopped on ${node.name}`
   const starting = services.find(({ state }) => state === "starting")
   return starting && `${starting.name} is still starting`
