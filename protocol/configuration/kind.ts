@@ -103,7 +103,7 @@ type Answers<Config, Draft> = Ending<Config, Draft> & {
   isUnmonitored?(config: Config): boolean
   /** Where it stores the highest fencing token, for operators. Omitted if it compares none. */
   tokenStore?(config: Config): string
-  /** The addresses to which a pointer leads, whichever node sets it. Undefined if they follow the owner. */
+  /** Only for pointers that name addresses. Returns undefined if these are the owner's virtual IPs. */
   fixedAddresses?(config: Config): readonly string[] | undefined
   /** Omitted if the kind starts no software that the operator chooses. */
   software?(config: Config): Software

@@ -12,8 +12,10 @@ import { paging } from "./checks/paging.ts"
 import { recovery } from "./checks/recovery.ts"
 import { sharedDisks } from "./checks/shared-disks.ts"
 import { survival } from "./checks/survival.ts"
+import { warnings } from "./checks/warnings.ts"
 import { writes } from "./checks/writes.ts"
 import { addressFaults } from "./faults/addresses.ts"
+import { clientWayFaults } from "./faults/client-ways.ts"
 import { fenceFaults } from "./faults/fence-devices.ts"
 import { firewallFaults } from "./faults/firewall.ts"
 import { machineFaults } from "./faults/machines.ts"
@@ -56,6 +58,7 @@ export const steps: readonly Step[] = [
   ...machineFaults,
   ...networkFaults,
   ...firewallFaults,
+  ...clientWayFaults,
   ...addressFaults,
   ...takeoverFaults,
   ...witnessFaults,
@@ -71,6 +74,7 @@ export const checks: readonly CheckOf[] = [
   survival,
   honesty,
   recovery,
+  warnings,
   paging,
   noLeftovers,
   sharedDisks,

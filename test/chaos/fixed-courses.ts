@@ -60,6 +60,12 @@ export const fixedCourses: Readonly<Record<string, Course>> = {
       },
     ],
   },
+  ports: {
+    layout: "three",
+    services: ["nginx", "port"],
+    rounds: inTurn("port-closed", "port-closed", "port-closed"),
+  },
+  names: { layout: "2x1", services: ["named"], rounds: inTurn("key-wrong", "secondary-lags", "site-power") },
   imported: {
     layout: "pair",
     services: ["keepalived", "pacemaker"],

@@ -6,6 +6,7 @@ import { checks, steps } from "./catalogue.ts"
 import { type Check, Finding } from "./check.ts"
 import { type Course, named, type Round } from "./course.ts"
 import type { Scene } from "./scene.ts"
+import type { Action } from "./step.ts"
 
 /** Time in ms between two calls of `watch`. */
 const watchPause = 250
@@ -50,16 +51,7 @@ async function runRound(scene: Scene, round: Round, all: readonly Check[]): Prom
     const chosenAt = now()
     const action = await named(steps, step).choose(scene, createRandom(seed))
     if (action === undefined) continue
-    for (const { before } of all) await before?.(action)
-    scene.say(action.text)
-    scene.inEffect.push(action)
-    try {
-      await action.run()
-    } catch (cause) {
-      if (cause instanceof Finding || !scene.pdu.hasFencedSince(chosenAt)) throw cause
-      scene.say(`  the step ends early, after a node was fenced: ${cause}`)
-    }
-    for (const { after } of all) await after?.(action)
+    await take(scene, action, chosenAt, all)
     await sleep(pause)
     if (action.endsRound === true) break
   }
@@ -70,4 +62,19 @@ async function runRound(scene: Scene, round: Round, all: readonly Check[]): Prom
   scene.inEffect.length = 0
   if (haste !== undefined) await sleep(haste)
   else for (const { repaired } of all) await repaired?.()
+}
+
+async function take(scene: Scene, action: Action, chosenAt: number, all: readonly Check[]): Promise<void> {
+  for (const { before } of all) await before?.(action)
+  scene.say(action.text)
+  scene.inEffect.push(action)
+  try {
+    await action.run()
+  } catch (cause) {
+    if (cause instanceof Finding || !scene.pdu.hasFencedSince(chosenAt)) throw cause
+    scene.say(`  the step ends early, after a node was fenced: ${cause}`)
+  }
+  for (const { after } of all) await after?.(action)
+  const sequel = action.sequel?.()
+  if (sequel !== undefined) await take(scene, sequel, now(), all)
 }

@@ -23,6 +23,10 @@ export interface Action {
   readonly isCommand?: boolean
   /** The cluster cannot foresee its effect, so no promise is tested until the repair. */
   readonly isHidden?: boolean
+  /** The status has had the time to notice it when `run` returns. */
+  readonly isNoticed?: boolean
+  /** Chooses an action that follows at once. */
+  readonly sequel?: () => Action | undefined
   /** Every machine has booted anew when it returns. */
   readonly resetsAll?: boolean
   /** No further step is taken before the repair. */

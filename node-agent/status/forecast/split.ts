@@ -10,7 +10,7 @@ import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import { awaitedIn } from "../../core/replicated/in-sync.ts"
 import { configInForce } from "../../core/service/grade.ts"
 import { hasRelief } from "../../core/service/plan/failing-disk.ts"
-import { isCutOffFromClients, whyUnreachable } from "../../core/service/pointers/reach.ts"
+import { inheritsPointers, isCutOffFromClients, whyUnreachable } from "../../core/service/pointers/reach.ts"
 import { nameOf } from "../../core/step/step.ts"
 import { isHeard, newestSet, siteOf } from "../../core/ticket/in-sync-sites.ts"
 import { unableToStore } from "../../core/ticket/reports/disks.ts"
@@ -58,10 +58,14 @@ export function continuing(
     if (failover === undefined) return undefined
     const nodes = failover.to === undefined ? undefined : [nameOf(node, failover.to)]
     if (failover.trouble === undefined) {
-      if (failover.unreachable !== undefined)
-        return { ...stops({ reason: failover.unreachable, by_design: false }), nodes }
+      const { to = owner, unreachable } = failover
+      if (unreachable !== undefined && !inheritsPointers(node, service, owner, to))
+        return { ...stops({ reason: unreachable, by_design: false }), nodes }
       const impact: Impact = { outcome: "survived", within_ms: failover.within, nodes }
-      return withoutWrites(snapshot, each, lost) ?? doubted(delayed(impact, settling), failover.doubt)
+      return (
+        withoutWrites(snapshot, each, lost) ??
+        doubted(delayed(impact, settling), failover.doubt ?? unreachable)
+      )
     }
     // A site with quorum first finds that it has no node for the service, and then lets the ticket expire.
     const away = failover.leavesSite === true ? takenOver(snapshot, service) : undefined

@@ -35,7 +35,7 @@ export function generalClaim(reading: Reading, service: string, within: number):
     : undefined
 }
 
-function isAbout({ kind, name }: FailureForecast, failure: Failure): boolean {
+export function isAbout({ kind, name }: FailureForecast, failure: Failure): boolean {
   switch (failure.kind) {
     case "node":
       return kind === "node" && name === failure.node

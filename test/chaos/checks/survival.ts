@@ -55,13 +55,13 @@ export const survival: CheckOf = (scene) => {
       const claims = await claimsAbout(scene, failure, now() - lastStepAt > noticedWithin.fault)
       next = { action, lost: lostIn(scene, failure), open: new Set(claims) }
     },
-    after({ failure, isCommand, isHidden }) {
+    after({ failure, isCommand, isHidden, isNoticed }) {
       lastStepAt = now()
       trial = next && { ...next, at: lastStepAt }
       next = undefined
       const isLoss = failure !== undefined && failure.kind !== "witness"
       const kind = isCommand === true ? "command" : isLoss ? "loss" : "fault"
-      informedAt = Math.max(informedAt, lastStepAt + noticedWithin[kind])
+      if (isNoticed !== true) informedAt = Math.max(informedAt, lastStepAt + noticedWithin[kind])
       if (isHidden === true) informedAt = Number.POSITIVE_INFINITY
     },
     async beforeRepair() {

@@ -1,12 +1,14 @@
 /** How a client asks a service which node serves it. No question waits for an earlier one to time out. */
 
 import { createSocket } from "node:dgram"
+import { Resolver } from "node:dns"
 import { get } from "node:http"
 import { now } from "../../support/cluster/waiting.ts"
 import { Connection } from "../../support/postgresql/connection.ts"
 
 export interface Target {
   readonly host: string
+  readonly nameServer?: string
   readonly port: number
   /** The client's own port, or 0 for any. */
   readonly from: number
@@ -23,7 +25,8 @@ export const protocols = { echo, http, postgresql } satisfies Record<
 export type ProtocolName = keyof typeof protocols
 
 /** A datagram, which comes back as `NODE QUESTION` or `NODE QUESTION EPOCH`. */
-function echo({ host, port, from }: Target, answered: Answered): void {
+function echo({ host, nameServer, port, from }: Target, answered: Answered): void {
+  const addresses = nameServer === undefined ? () => [host] : lookingUp(host, nameServer)
   const socket = createSocket("udp4")
   socket.on("error", () => undefined)
   socket.on("message", (answer) => {
@@ -33,7 +36,22 @@ function echo({ host, port, from }: Target, answered: Answered): void {
   socket.bind(from)
   // A way through one neighbour is there to find a second owner, which may answer only briefly.
   const interval = from === 0 ? 50 : 10
-  setInterval(() => socket.send(now().toFixed(1), port, host, () => undefined), interval)
+  setInterval(() => {
+    for (const address of addresses()) socket.send(now().toFixed(1), port, address, () => undefined)
+  }, interval)
+}
+
+/** Keeps the last answer while the name server is out of reach, as a resolver that serves stale data does. */
+function lookingUp(name: string, nameServer: string): () => readonly string[] {
+  let addresses: readonly string[] = []
+  setInterval(() => {
+    const resolver = new Resolver({ timeout: 1_000, tries: 1 })
+    resolver.setServers([nameServer])
+    resolver.resolve4(name, (error, found) => {
+      if (error === null) addresses = found
+    })
+  }, 500)
+  return () => addresses
 }
 
 /** A new connection for each request. The body is the name of the node. */

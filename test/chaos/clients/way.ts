@@ -5,6 +5,8 @@ import type { ProtocolName } from "./protocols.ts"
 export interface Way {
   readonly protocol: ProtocolName
   readonly host: string
+  /** Where `host` is looked up, if it is a name. Only for `echo`. */
+  readonly nameServer?: string
   readonly port: number
   /** Applications go this way. The other ways only show whether a second node would answer. */
   readonly isUsual: boolean

@@ -154,6 +154,16 @@ const dns = {
   secrets_file: "/etc/web.key",
 }
 
+test("[PT10] a name that would keep its address does not make the forecast an outage", () => {
+  const ways = new ClientWays("1x2", {
+    resource: [resource("daemon"), { ...dns, name: "route", addresses: ["203.0.113.77"] }],
+  })
+  ways.set(2, "key")
+  expect(ifLost(ways, "n1")?.outcome).toBe("unknown")
+  ways.set(2, "port")
+  expect(ifLost(ways, "n1")?.outcome).toBe("not-survived")
+})
+
 test.each([
   ["one name for all", [dns], []],
   ["a name at one site", [{ ...dns, sites: ["north"] }], [2]],

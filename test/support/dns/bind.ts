@@ -25,6 +25,8 @@ export interface Place {
 export interface BindPlan extends Place {
   /** More lines of the zone file. */
   readonly records?: readonly string[]
+  /** The address of a server that is notified of each change, and may transfer the zone. */
+  readonly secondary?: string
 }
 
 /** Writes a key in the format of `tsig-keygen`, and returns its secret. */
@@ -34,6 +36,18 @@ export function writeKey(file: string, name = "lab-key"): string {
     mode: 0o600,
   })
   return secret
+}
+
+/** Runs the `named.conf` in the folder. */
+export function startNamed({ folder, prefix = [] }: Place): { server: Child; ready: Promise<unknown> } {
+  const logFile = join(folder, "named.log")
+  writeFileSync(logFile, "")
+  const program = [...prefix, "named", "-g", "-n", "1", "-c", join(folder, "named.conf")]
+  const server = new Child({ name: "named", program, logFile })
+  const ready = waitFor({ what: "BIND runs", limit: 30_000, instead: () => server.lastWords() }, () => {
+    return / running$/m.test(readFileSync(logFile, "utf8")) || undefined
+  })
+  return { server, ready }
 }
 
 export class Bind {
@@ -47,7 +61,10 @@ export class Bind {
   #server: Child | undefined
 
   constructor(plan: BindPlan) {
-    const { folder, address, records = [] } = plan
+    const { folder, address, records = [], secondary } = plan
+    const transfers =
+      secondary &&
+      `notify explicit; notify-delay 0; notify-source ${address}; also-notify { ${secondary}; }; allow-transfer { any; };`
     this.#plan = plan
     this.address = address
     mkdirSync(folder, { recursive: true })
@@ -66,7 +83,7 @@ options {
   recursion no; notify no; dnssec-validation no;
 };
 zone "${zone}" {
-  type primary; file "lab.zone";
+  type primary; file "lab.zone"; ${transfers ?? ""}
   update-policy {
     grant lab-key zonesub ANY;
     grant weak-key name narrow.lab. A AAAA;
@@ -85,15 +102,9 @@ zone "${zone}" {
   /** Resolves when it answers. Does nothing if it is running. */
   async start(): Promise<this> {
     if (this.#server?.isRunning === true) return this
-    const { folder, prefix = [] } = this.#plan
-    const logFile = join(folder, "named.log")
-    writeFileSync(logFile, "")
-    const program = [...prefix, "named", "-g", "-n", "1", "-c", join(folder, "named.conf")]
-    const server = new Child({ name: "named", program, logFile })
+    const { server, ready } = startNamed(this.#plan)
     this.#server = server
-    await waitFor({ what: "BIND runs", limit: 30_000, instead: () => server.lastWords() }, () => {
-      return / running$/m.test(readFileSync(logFile, "utf8")) || undefined
-    })
+    await ready
     return this
   }
 

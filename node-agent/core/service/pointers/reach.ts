@@ -2,7 +2,11 @@
  * Whether clients could reach a service on a node, and how placement ranks the nodes by that (SPEC PT10,
  * PT11). This excludes no node: a service that runs is reachable as soon as the fault is repaired. Pure.
  */
+
+import { isSameData } from "../../../../protocol/canonical.ts"
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { kindIn } from "../../../../protocol/configuration/kind.ts"
+import { serviceOn } from "../../../../protocol/configuration/scope.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import { placesByReach } from "../../../../protocol/version.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
@@ -41,6 +45,24 @@ export function whyUnreachable(node: ServiceState, service: ServiceConfig, id: N
 export function isCutOffFromClients(node: ServiceState, service: ServiceConfig, owner: NodeId): boolean {
   const { cause, isElsewhere } = faultOn(node, service, owner) ?? {}
   return isElsewhere === true || cause === "blocked" || cause === "missing"
+}
+
+/** Whether `to` would only repeat what the owner has set, such as a DNS name for the same virtual IP. */
+export function inheritsPointers(
+  node: ServiceState,
+  service: ServiceConfig,
+  owner: NodeId,
+  to: NodeId,
+): boolean {
+  const { config, kinds } = node
+  if ([owner, to].some((id) => isCutOffFromClients(node, service, id))) return false
+  if (!service.pointers?.every((pointer) => kindIn(kinds, pointer).fixedAddresses !== undefined)) return false
+  const on = (id: NodeId) =>
+    serviceOn(
+      service,
+      config.nodes.filter((each) => each.id === id),
+    )
+  return isSameData(on(owner), on(to))
 }
 
 /** Why a move to this node has to be forced (SPEC PT12). */
