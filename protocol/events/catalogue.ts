@@ -171,14 +171,6 @@ export const catalogue = catalogueOf({
     manual: "how-to/set-up/clients.md#pointers",
   }),
   "pointer-able": noted("service", "has pointers that the node can set again"),
-  "service-unreachable": happens("critical", "service", "is running, but clients cannot reach it", {
-    advice: "Check the owner's firewall. `quorumbeat status` gives the reason.",
-    manual: "how-to/set-up/clients.md#nodes-that-clients-cannot-reach",
-  }),
-  "standby-unreachable": happens("warning", "service", "has a node on which clients could not reach it", {
-    advice: "Check that node's firewall. `quorumbeat status` gives the reason.",
-    manual: "how-to/set-up/clients.md#nodes-that-clients-cannot-reach",
-  }),
   "check-failing": opens("warning", "check", "is failing", {
     advice: "Repair what the check looks at. `quorumbeat status` shows its output.",
     manual: "how-to/set-up/add-service.md#health-checks",

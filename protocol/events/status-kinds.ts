@@ -23,6 +23,14 @@ export const statusKinds = {
     advice: "Healthy services may be interrupted. `quorumbeat status` on that node says what it lacks.",
   }),
   "service-impaired": opens("warning", "service", "has a fault on one of its nodes", { advice: seeStatus }),
+  "service-unreachable": opens("critical", "service", "is running, but clients cannot reach it", {
+    advice: "Check the owner's firewall. `quorumbeat status` gives the reason.",
+    manual: "how-to/set-up/clients.md#nodes-that-clients-cannot-reach",
+  }),
+  "standby-unreachable": opens("warning", "service", "has a node on which clients could not reach it", {
+    advice: "Check that node's firewall. `quorumbeat status` gives the reason.",
+    manual: "how-to/set-up/clients.md#nodes-that-clients-cannot-reach",
+  }),
   "wan-drops-frames": opens("warning", "cluster", "has a path between sites that drops large frames", {
     advice:
       "Raise the path's MTU to at least 1280. `quorumbeat ping NODE` finds the largest frame that passes.",

@@ -110,7 +110,6 @@ const shownByStatus: readonly string[] = [
   ...(["mandate-lost", "quorum-forced", "witness-quarantined", "witness-certificate-expiring"] as const),
   ...(["service-down", "service-failed", "service-stop-failed", "service-lapsed"] as const),
   ...(["service-blocked", "service-unable", "dual-active", "pointer-wrong", "pointer-unable"] as const),
-  ...(["service-unreachable", "standby-unreachable"] as const),
   ...(["service-alone", "service-waits", "service-stalled", "replica-fault", "writes-missing"] as const),
   ...(["check-failing", "gate-missing", "saved-firewall-has-gate", "configuration-mismatch"] as const),
   ...(["lease-file-failed", "state-file-failed", "service-exposed"] as const),
