@@ -58,6 +58,15 @@ test.each(["1x2", "2x1"] as const)(
   },
 )
 
+test("[PT10] a new membership knows the faults before its first decision", () => {
+  const ways = new ClientWays("1x3")
+  ways.set(2, "port")
+  ways.world.powerOff(1)
+  ways.world.runUntil(() => ways.world.core(3).view?.members.length === 2, 10_000)
+  // The reason follows as a message.
+  expect(statusAt(ways.world, 3).services[0]?.unreachable).toEqual([{ node: "n2", reason: "" }])
+})
+
 test("[PT11] a standby is not held up, and a failback waits for the repair", () => {
   const ways = new ClientWays("1x2", { failback_after_s: 5 })
   ways.set(2, "port")
