@@ -27,7 +27,8 @@ const syncTimeout = 60_000
 export const testWatchdog = action({
   summary: "move all services off this node, and let its watchdog reset the machine",
   about: `Proves that the watchdog resets this machine. Puts the node in standby, waits for its services to leave, and stops feeding
-the watchdog. After the boot, the status shows the result, and \`node online\` ends the standby. Run it on the node itself.`,
+the watchdog. After the boot, the status shows the result, and \`node online\` ends the standby.`,
+  notes: "Run it on the node itself. It returns only if the machine is not reset.",
   changes: true,
   words: ["[NODE]"],
   options: {
