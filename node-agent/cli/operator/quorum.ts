@@ -9,6 +9,9 @@ import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { confirmation, confirmed } from "./action.ts"
 
+/** No node or site can have this name. */
+const witnessName = "@witness"
+
 export const quorum = command("quorum", {
   summary: "run the services without a quorum, in an emergency",
   about: `Lets this node and its membership run the services although too many voters are gone, for example the other node and the
@@ -32,9 +35,13 @@ ends when this node or its agent restarts. A database stays down until you run q
       async run({ values, show, isJson }) {
         const directory = values["runtime-dir"]
         const { status } = await fetchStatus(directory)
-        const nodes = [...new Set(values.off.split(",").flatMap((name) => nodesNamed(status, name.trim())))]
-        const force = { kind: "quorum-force", off: nodes.map(({ id }) => nodeId(id)) } as const
-        const names = nodes.map(({ name }) => name)
+        const given = values.off.split(",").map((name) => name.trim())
+        const ofNodes = given.filter((name) => name !== witnessName)
+        if (ofNodes.length === 0) throw usageFailure(`--off ${witnessName}: name the absent nodes too`)
+        const nodes = [...new Set(ofNodes.flatMap((name) => nodesNamed(status, name)))]
+        const witness = given.includes(witnessName) && { isWitnessOff: true }
+        const force = { kind: "quorum-force", off: nodes.map(({ id }) => nodeId(id)), ...witness } as const
+        const names = [...nodes.map(({ name }) => name), ...(witness ? ["the witness"] : [])]
         const warning = forceWarning(status, names)
         const trial = await askCore(directory, { ...force, isTrial: true })
         if (trial.kind === "refused") throw new Refusal(trial)

@@ -64,6 +64,7 @@ const commandSchema = v.variant("kind", [
   v.object({ kind: v.picklist(["witness-accept", "witness-reclaim", "machine-adopt", "cluster-end"]) }),
   v.object({
     kind: v.literal("quorum-force"),
+    isWitnessOff: v.optional(v.boolean()),
     off: v.pipe(
       v.array(node),
       v.nonEmpty(),

@@ -8,7 +8,7 @@ import { epoch, millis, type NodeId } from "../../../protocol/units.ts"
 import { changesServices } from "../../../protocol/version.ts"
 import { versionWith } from "../link/session.ts"
 import type { SiteMessage } from "../link/site-messages.ts"
-import { hasQuorum } from "../quorum/rights.ts"
+import { hasVotedQuorum } from "../quorum/rights.ts"
 import { haveSameConfiguration } from "../ring/marks.ts"
 import type { Agreement } from "../step/durable.ts"
 import { sendDocument } from "./sending.ts"
@@ -29,7 +29,7 @@ export function spreadFile(step: ChangeStep): void {
   const isAgreed = haveSameConfiguration(node) && !isGivingWay
   if (configuration.taking !== undefined && node.leaving === "no" && isAgreed) takeNothing(node)
   const latest = { voice: node.ordered.voiceEpoch, ring: ring.id.sequence }
-  if (isLater(latest, agreementOf(node)) && hasQuorum(node, now) && haveSameConfiguration(node)) {
+  if (isLater(latest, agreementOf(node)) && hasVotedQuorum(node, now) && haveSameConfiguration(node)) {
     const agreed = { checksum: node.config.checksum, ...latest }
     node.configuration = { ...node.configuration, agreed }
     storeConfiguration(step)

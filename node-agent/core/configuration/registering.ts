@@ -5,7 +5,7 @@
  */
 
 import type { Instant } from "../../../protocol/units.ts"
-import { hasQuorum } from "../quorum/rights.ts"
+import { hasQuorum, hasVotedQuorum } from "../quorum/rights.ts"
 import { usesClearMemos } from "../quorum/sealing.ts"
 import type { View } from "../quorum/state.ts"
 import { beginAct } from "../quorum/view.ts"
@@ -43,5 +43,5 @@ export function haveOtherSites(node: ChangeState): boolean {
 export function isEnvelopeDue(node: ChangeState, now: Instant): boolean {
   const { registered, prepared } = node.configuration
   if (!registered?.isStale || registered.checksum !== node.config.checksum) return false
-  return prepared === undefined && !usesClearMemos(node) && hasQuorum(node, now)
+  return prepared === undefined && !usesClearMemos(node) && hasVotedQuorum(node, now)
 }

@@ -13,11 +13,14 @@
  * it can see to be false or needless, and makes the operator name every absent node.
  */
 
-import { elapsed, epoch, type Instant, type NodeId } from "../../../protocol/units.ts"
+import { elapsed, type Instant, type NodeId } from "../../../protocol/units.ts"
 import { forcesQuorum } from "../../../protocol/version.ts"
+import { type LeaseName, quorumLease, ticketLease } from "../../../protocol/witness/lease.ts"
 import { heardAt } from "../link/links.ts"
 import { versionWith } from "../link/session.ts"
-import { epochLeap, isForced } from "../quorum/force-rules.ts"
+import { awaitedForce, forcedEpoch, isForced } from "../quorum/force-rules.ts"
+import { longestLease } from "../quorum/pin.ts"
+import { hasQuorum } from "../quorum/rights.ts"
 import { olderAgents } from "../quorum/sealing.ts"
 import { coordinatorUplink } from "../quorum/witness-state.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
@@ -26,10 +29,13 @@ import type { OperatorCommand } from "../step/events.ts"
 import { report } from "../step/notices.ts"
 import { hasUnreadOrders } from "../step/order-state.ts"
 import { nameOf } from "../step/step.ts"
+import { cannotRunServices } from "../ticket/edited-services.ts"
 import { isPresentElsewhere } from "../ticket/in-sync-sites.ts"
 import { holderHeard } from "../ticket/reports/status.ts"
-import { voteDuration } from "../ticket/votes.ts"
+import { holdsTicket, voteDuration } from "../ticket/votes.ts"
 import { hasVoters, sharedTickets } from "./end.ts"
+import { lockedOut } from "./locked-out.ts"
+import { anchorSilence } from "./lost-anchor.ts"
 import { obey } from "./notices.ts"
 
 type ForceCommand = OperatorCommand & { readonly kind: "quorum-force" }
@@ -38,22 +44,23 @@ export function onForceCommand(step: ServiceStep, request: number, command: Forc
   step.effects.push({ kind: "answer-operator", request, result: resultOf(step, command) })
 }
 
-function resultOf(step: ServiceStep, { off, isTrial }: ForceCommand): CommandResult {
+function resultOf(step: ServiceStep, command: ForceCommand): CommandResult {
+  const { off, isTrial } = command
   const { node, now } = step
   const { self } = node
   // This node's membership contains an anchor already.
   if (isForced(node)) return { kind: "done", message: "quorum is already forced", isUnchanged: true }
-  const refusal = refusalOf(node, off, now)
+  const refusal = refusalOf(node, command, now)
   if (refusal !== undefined) return refusal
   // A dry run stops after the checks.
   if (isTrial === true) return { kind: "done", message: "quorum can be forced" }
   const id = `${self.id}.${node.incarnation}.${node.nextEvent}`
   // The quorum epoch (stored as `voiceEpoch`) orders the decisions of a site's successive memberships. The
   // forced epoch must exceed those that only the absent nodes know, and that of an earlier force that this
-  // node obeys. This assumes that the absent nodes are fewer than `epochLeap` epochs ahead (SPEC FQ3).
-  const forcedEpoch = epoch(Math.max(node.ordered.voiceEpoch, node.forced?.force.epoch ?? 0) + epochLeap)
+  // node obeys (SPEC FQ3).
+  const epoch = forcedEpoch(Math.max(node.ordered.voiceEpoch, node.forced?.force.epoch ?? 0), node.wall)
   // This node now tells all peers of the force, and forms a new membership, which is forced (`notices.ts`).
-  obey(step, { id, anchor: self.id, site: self.site, off, epoch: forcedEpoch, at: node.wall }, now)
+  obey(step, { id, anchor: self.id, site: self.site, off, epoch, at: node.wall }, now)
   const message = `quorum is forced on ${self.name}, without ${namesOf(node, off)}`
   report(step, "quorum-forced", self.site, message)
   return { kind: "done", message }
@@ -88,7 +95,11 @@ function silenceLeft(node: ServiceState, id: NodeId, now: Instant): number {
 }
 
 /** Why quorum cannot be forced without the nodes `off`; undefined if it can. */
-export function refusalOf(node: ServiceState, off: readonly NodeId[], now: Instant): Refusal | undefined {
+export function refusalOf(
+  node: ServiceState,
+  { off, isWitnessOff }: Omit<ForceCommand, "kind">,
+  now: Instant,
+): Refusal | undefined {
   const { membership, leaving, durable } = node
   // Who is absent is known only while no new ring is forming. And a force would end with an agent that is
   // shutting down (`leaving`).
@@ -98,7 +109,20 @@ export function refusalOf(node: ServiceState, off: readonly NodeId[], now: Insta
   const present = off.filter((id) => !absent.includes(id))
   // The assertion is visibly false.
   if (present.length > 0) return refused("still-here", `not off, but online: ${namesOf(node, present)}`)
-  const needless = whyNeedless(node)
+  const deaf = lockedOut(node, off, now)
+  if (deaf.length > 0)
+    return refused(
+      "still-here",
+      `not off, but running with another ring key: ${namesOf(node, deaf)}. Copy the newest ring.key to all nodes`,
+    )
+  const { anchor = node.self.id } = node.forced?.force ?? {}
+  // A node obeys one force, and the witness relays one.
+  if (anchor !== node.self.id && (!off.includes(anchor) || anchorSilence(node, now) < silenceMin))
+    return refused(
+      "under-way",
+      `quorum is forced on ${nameOf(node, anchor)}, and a cluster can have only one forced quorum. Bring back a node or the witness for either side. If ${nameOf(node, anchor)} has failed, name it too, and try again in a few seconds`,
+    )
+  const needless = whyNeedless(node, now)
   if (needless !== undefined) return refused("unable", needless)
   const unnamed = absent.filter((id) => !off.includes(id))
   // The operator has not vouched for every node that could form another quorum.
@@ -117,13 +141,18 @@ export function refusalOf(node: ServiceState, off: readonly NodeId[], now: Insta
     )
   }
   const older = [...node.peers.keys()].filter((id) => mayBeOlder(node, id)).map((id) => nameOf(node, id))
-  if (node.config.witness !== undefined && durable.state.isWitnessOlder) older.push("the witness")
-  // An older agent would not yield when it returns, and an older witness would not tell it of the force.
-  // `isWitnessOlder` is stored from the witness's last reply, so it is known while the witness is down.
+  // An older agent would not yield when it returns.
   if (older.length > 0)
     return refused(
       "older-agent",
       `not known to run 0.4.0 or later: ${older.join(", ")}. Older releases ignore a forced quorum, so bring back a node or the witness instead`,
+    )
+  // An older witness would not tell it of the force. `isWitnessOlder` is stored from the last trusted reply.
+  // It is only the witness's word, so the operator can overrule it.
+  if (node.config.witness !== undefined && durable.state.isWitnessOlder && isWitnessOff !== true)
+    return refused(
+      "older-agent",
+      "not known to run 0.4.0 or later: the witness. An older one ignores a forced quorum. Make sure that it stays off until it is upgraded, and add @witness to --off",
     )
   // What is needed to undo the force has to be stored (`undo.ts`).
   if (durable.problem !== undefined)
@@ -145,7 +174,7 @@ function mayBeOlder(node: ServiceState, id: NodeId): boolean {
  * Why ordinary votes are enough, or another site is in charge; undefined if only a force can help. This only
  * spares the operator a needless risk. The safety of a force rests on the absent nodes being off.
  */
-function whyNeedless(node: ServiceState): string | undefined {
+function whyNeedless(node: ServiceState, now: Instant): string | undefined {
   const { view, witness, forced } = node
   // Another site is in charge if its heartbeats say that it holds a ticket that this site may hold too.
   for (const state of sharedTickets(node)) {
@@ -154,24 +183,57 @@ function whyNeedless(node: ServiceState): string | undefined {
   }
   // This node obeys a force whose anchor is not in its membership. It has yielded its quorum or its tickets,
   // whatever the votes say, so only a new force can help if that anchor is lost.
-  if (forced !== undefined) return undefined
+  if (forced !== undefined || awaitedForce(node) !== undefined) return undefined
   // The witness's vote is usable if all of this holds:
   // - The coordinator reaches the witness.
   // - This node can decrypt the operators' orders and the site's checkpoint (`memo`) that are stored there.
   // - The witness does not refuse claims (`reason`), is not distrusted as replaced or rolled back
   //   (`quarantine`), and reports no force (`forcedBy`).
+  // - It has not let the time pass in which a correct witness grants its vote.
   const hasWitness =
     node.config.witness !== undefined &&
     coordinatorUplink(node) === "ok" &&
+    !isVoteOverdue(node, now) &&
     !hasUnreadOrders(node) &&
     view?.memo.missing === undefined &&
     (witness.reason ?? witness.quarantine ?? witness.forcedBy) === undefined
   const standing = view?.standing.kind
   const isQuorate = standing === "majority-alone" || (standing === "needs-witness" && hasWitness)
   // `hasVoters`: this site, the sites that are heard and a usable witness are a majority for the ticket.
-  return isQuorate && sharedTickets(node).every((state) => hasVoters(node, state, hasWitness))
-    ? "enough voters answer, so nothing needs to be forced; quorumbeat status shows what the services wait for"
-    : undefined
+  if (!isQuorate || !sharedTickets(node).every((state) => hasVoters(node, state, hasWitness)))
+    return undefined
+  const wayOut =
+    hasWitness && missingLeases(node, now).length > 0
+      ? ". If the absent nodes are off and the witness keeps withholding its vote, stop the witness or block the path to it, and try again"
+      : ""
+  return `enough voters answer, so nothing needs to be forced; quorumbeat status shows what the services wait for${wayOut}`
+}
+
+/** The witness's leases for the rights that this site lacks, and could use. */
+function missingLeases(node: ServiceState, now: Instant): readonly LeaseName[] {
+  if (!hasQuorum(node, now)) return [quorumLease(node.self.site)]
+  if (node.ordered.maintenance === true) return []
+  return sharedTickets(node)
+    .filter((state) => !holdsTicket(node, state, now) && state.handover !== "left")
+    .filter(({ ticket }) => !cannotRunServices(node, ticket))
+    .map(({ ticket }) => ticketLease(ticket))
+}
+
+/**
+ * Whether the witness withholds a vote long after every lease has expired. A lease that it shows as renewed
+ * is not overdue, because that is the best sign that an absent node is running.
+ */
+function isVoteOverdue(node: ServiceState, now: Instant): boolean {
+  const { view, witness } = node
+  const since = Math.max(
+    view?.installedAt ?? now,
+    witness.answersSince ?? now,
+    ...absentNodes(node).map((id) => heardAt(node, id) ?? node.runningSince),
+  )
+  return missingLeases(node, now).some(
+    (name) =>
+      now - Math.max(since, witness.watches.get(name)?.since ?? since) > 2 * longestLease(node) + silenceMin,
+  )
 }
 
 function namesOf(node: ServiceState, ids: readonly NodeId[]): string {

@@ -28,9 +28,8 @@ import { beginAct, isDriving, updateView } from "../quorum/view.ts"
 import { postSoon } from "../quorum/witness-state.ts"
 import { order } from "../ring/token.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
-import { forgetHeld } from "../step/force-changes.ts"
+import { closeForce } from "../step/force-changes.ts"
 import type { ForceOutcome } from "../step/force-state.ts"
-import { report } from "../step/notices.ts"
 import { persist } from "../step/step.ts"
 import { wantsToClaim, witnessInReach } from "../ticket/claim-policy.ts"
 import { isHeard } from "../ticket/in-sync-sites.ts"
@@ -126,22 +125,19 @@ export function storeOutcome(step: ServiceStep, outcome: ForceOutcome): number |
 /**
  * Ends the force on a node outside the forced membership, which gets no ordered message. The caller has
  * learned the outcome from a peer or the witness (`notices.ts`). Either the force was completed, or it was at
- * another site, so this node has nothing to undo. `forgetHeld` makes it stop obeying the force.
+ * another site, so this node has nothing to undo. `closeForce` makes it stop obeying the force.
  */
 export function dropForce(step: ServiceStep, outcome: ForceOutcome): void {
   storeOutcome(step, outcome)
-  forgetHeld(step.node)
+  closeForce(step)
 }
 
 /**
- * `unforce` is delivered, so all members have stored the end. Only the anchor, the node that took the
- * operator's command, raises the event. The next post tells the witness.
+ * `unforce` is delivered, so all members have stored the end. The next post tells the witness.
  */
 export function afterUnforce(step: ServiceStep): void {
   const { node } = step
-  if (node.forced?.force.anchor === node.self.id)
-    report(step, "quorum-force-ended", node.self.site, "enough voters are back")
-  forgetHeld(node)
+  closeForce(step)
   updateView(node, () => ({ isForced: false }))
   postSoon(node)
 }

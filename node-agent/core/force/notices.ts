@@ -23,25 +23,35 @@
  * an agent that is too old to answer (`tickForce`).
  *
  * `outcomeOf` and `mayYield` handle the rarer cases: the force is over already, two forces meet, or a third
- * site holds a ticket.
+ * site holds a ticket. `lost-anchor.ts` handles an anchor that falls silent.
  */
 
 import { after, elapsed, epoch, type Instant, instant, millis, type NodeId } from "../../../protocol/units.ts"
 import { forcesQuorum } from "../../../protocol/version.ts"
 import { versionWith } from "../link/session.ts"
-import type { SiteMessage } from "../link/site-messages.ts"
-import { isForced, yieldsTicket } from "../quorum/force-rules.ts"
+import { awaitedForce, isForced, yieldsTicket } from "../quorum/force-rules.ts"
 import { hasQuorum } from "../quorum/rights.ts"
 import { enterGather } from "../ring/membership.ts"
 import { giveUp, isFollowed } from "../service/activations.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
-import { hold, noteActing, updateHeld } from "../step/force-changes.ts"
-import type { Force, PastForce } from "../step/force-state.ts"
-import { nameOf, persist } from "../step/step.ts"
+import { forgetHeld, hold, noteActing, updateHeld } from "../step/force-changes.ts"
+import type { Force, HeldForce, PastForce } from "../step/force-state.ts"
+import { log, nameOf, persist } from "../step/step.ts"
 import { holderHeard } from "../ticket/reports/status.ts"
 import { boundTo, updateTicket } from "../ticket/site-vote.ts"
 import { holdsTicket, isForeignTicket } from "../ticket/votes.ts"
 import { completeIfDue, dropForce, sharedTickets } from "./end.ts"
+import { couldCompete, lockedOut } from "./locked-out.ts"
+import {
+  anchorSilence,
+  anchorSilenceMax,
+  answerAbstainer,
+  doubtSets,
+  knownOutcome,
+  type Notice,
+  noteSign,
+  stopAbstaining,
+} from "./lost-anchor.ts"
 import {
   announceOverlap,
   raiseOverlap,
@@ -49,8 +59,6 @@ import {
   reportWritesSince,
   sendForceMessage,
 } from "./overlap.ts"
-
-type Notice = SiteMessage & { readonly kind: "force" }
 
 const noticeInterval = millis(250)
 
@@ -79,7 +87,18 @@ export function tickForce(step: ServiceStep): void {
   }
   // Orders the end of the force if ordinary votes are enough again (`end.ts`).
   completeIfDue(step)
-  if (forced.nextNotice > now) return
+  if (forced.nextNotice > now || forced.storedBy > node.durable.written) return
+  const { force } = forced
+  if (!isForced(node) && anchorSilence(node, now) >= anchorSilenceMax) {
+    log(step, "warn", "force-given-up", { force: force.id, reason: "its node is not heard" })
+    // No outcome is stored, so this node obeys again if the anchor was only cut off.
+    return force.site === node.self.site ? beginUndo(step, persist(step, {}), "lapsed") : forgetHeld(node)
+  }
+  const reason = whyUntenable(node, forced, now)
+  if (reason !== undefined) {
+    log(step, "warn", "force-given-up", { force: force.id, reason })
+    return onForceOver(step, { id: force.id, outcome: "lapsed" })
+  }
   // An agent whose protocol version is below `forcesQuorum` can neither yield nor refute, so it would stay
   // cut off for ever. It is let in, and the forced epochs prevail, which stops its services even if it ran
   // all along. The command is refused while such an agent is known, so this happens only if a node was
@@ -89,8 +108,19 @@ export function tickForce(step: ServiceStep): void {
   for (const id of node.peers.keys()) sendNotice(step, id)
 }
 
-export function nextForceWork({ forced }: ServiceState): Instant | undefined {
-  return forced?.undoneBy === undefined ? forced?.nextNotice : undefined
+/** Why the anchor gives up its force: possible rivals do not learn of it (SPEC FQ15, FQ16). */
+function whyUntenable(node: ServiceState, forced: HeldForce, now: Instant): string | undefined {
+  if (forced.force.anchor !== node.self.id) return undefined
+  const names = (ids: readonly NodeId[]) => ids.map((id) => nameOf(node, id)).join(", ")
+  if (forced.uninformed.length > 0 && elapsed(forced.since, now) >= anchorSilenceMax)
+    return `not named as off, and not answering: ${names(forced.uninformed)}`
+  const deaf = lockedOut(node, forced.force.off, now)
+  return couldCompete(node, deaf) ? `running with another ring key: ${names(deaf)}` : undefined
+}
+
+export function nextForceWork({ forced, durable }: ServiceState): Instant | undefined {
+  if (forced === undefined || forced.storedBy > durable.written) return undefined
+  return forced.undoneBy === undefined ? forced.nextNotice : undefined
 }
 
 /**
@@ -108,17 +138,18 @@ function isActing(node: ServiceState, now: Instant): boolean {
 }
 
 export function sendNotice(step: ServiceStep, to: NodeId): void {
-  const { forced } = step.node
-  if (forced === undefined || forced.undoneBy !== undefined) return
-  sendForceMessage(step, to, {
-    kind: "force",
-    force: forced.force,
-    age: millis(Math.floor(elapsed(forced.since, step.now))),
-  })
+  const { node, now } = step
+  const { forced } = node
+  if (forced === undefined || forced.undoneBy !== undefined || forced.storedBy > node.durable.written) return
+  const age = millis(Math.floor(elapsed(forced.since, now)))
+  const sign = { age: forced.sign.age, silence: Math.ceil(anchorSilence(node, now)) }
+  sendForceMessage(step, to, { kind: "force", force: forced.force, age, sign })
 }
 
-export function onNotice(step: ServiceStep, from: NodeId, { force, age }: Notice): void {
+export function onNotice(step: ServiceStep, from: NodeId, notice: Notice): void {
   const { node, now } = step
+  const { force, age, sign } = notice
+  if (notice.isQuestion === true) return answerAbstainer(step, from, force)
   // This agent is about to restart. The sender repeats its notice.
   if (node.forced?.undoneBy !== undefined) return
   if (node.forced?.force.id !== force.id) {
@@ -128,14 +159,21 @@ export function onNotice(step: ServiceStep, from: NodeId, { force, age }: Notice
     if (past !== undefined) return sendForceMessage(step, from, { kind: "force-over", ...past })
     // This node neither refutes nor yields, so the sender stays cut off from it and keeps asking.
     if (!mayYield(node, force, since)) return
+    // The sender is about to give the force up, which this node may just have done.
+    if (sign !== undefined && sign.silence > anchorSilenceMax - 2 * noticeInterval) return
     // Both calls only raise an alert, if this node ran services or acknowledged writes during the force.
     reportOverlap(step, force, since)
     if (force.off.includes(node.self.id)) reportWritesSince(step, force, since)
     obey(step, force, since)
   }
   // Both nodes obey the same force now, so ordinary traffic may pass between them.
-  const { unmet = [] } = node.forced ?? {}
+  const { unmet = [], uninformed = [] } = node.forced ?? {}
   if (unmet.includes(from)) updateHeld(node, { unmet: unmet.filter((id) => id !== from) })
+  noteSign(step, from, notice)
+  if (!uninformed.includes(from)) return
+  updateHeld(node, { uninformed: uninformed.filter((id) => id !== from) })
+  // Each node is now either off or obeys, so the next membership is forced.
+  if (uninformed.length === 1) enterGather(step, "quorum-forced", undefined)
 }
 
 /**
@@ -150,13 +188,8 @@ export function outcomeOf(
 ): PastForce | undefined {
   const { node } = step
   const { self, forced, runningSince, actedAt } = node
-  const { pastForce } = node.durable.state
-  // The outcome is known already.
-  if (pastForce?.id === id) return pastForce
-  // This node is the anchor and does not know the force, so it has restarted since. A force is kept in memory
-  // only, and *lapses* with that restart. Only the latest outcome is stored, so an older force counts as
-  // lapsed too, however it ended.
-  if (anchor === self.id) return { id, outcome: "lapsed" }
+  const known = knownOutcome(node, { id, anchor })
+  if (known !== undefined) return known
   // A member of a forced membership refutes a later force. A notice's delay makes the other force seem later,
   // so two forces that began almost together may refute each other. Both sides then stop.
   // Any other node refutes only if it is named, it or a fellow member was running before the force began
@@ -201,6 +234,11 @@ export function reportOverlap(step: ServiceStep, { id, site, anchor, off }: Asse
  * and otherwise has no quorum. Another site gives up the tickets that the forced site may hold.
  */
 export function obey(step: ServiceStep, force: Force, since: Instant): void {
+  const { self, forced, witness } = step.node
+  const replaced = forced?.force ?? awaitedForce(step.node)
+  const lost = replaced?.anchor ?? witness.forcedBy
+  // A named node comes too late for this: the operator may have accepted the loss already.
+  if (lost !== undefined && lost !== force.anchor && !force.off.includes(self.id)) doubtSets(step, lost)
   hold(step, force, since)
   // `hold` has made this the force that the node obeys, so `yieldsTicket` is now true for the tickets that a
   // forced other site may hold. The votes that this site has collected for them may outlast the force, and
@@ -209,13 +247,14 @@ export function obey(step: ServiceStep, force: Force, since: Instant): void {
     if (yieldsTicket(step.node, ticket) && ticketEpoch > givenUp)
       updateTicket(step.node, ticket, () => ({ epoch: epoch(0), givenUp: ticketEpoch }))
   // Whether a membership is forced is decided when it forms, so a new one is formed.
-  if (force.site === step.node.self.site) enterGather(step, "quorum-forced", undefined)
+  if (force.site === self.site || replaced?.site === self.site) enterGather(step, "quorum-forced", undefined)
 }
 
 /** A peer or the witness reports how a force has ended. */
 export function onForceOver(step: ServiceStep, { id, outcome }: PastForce): void {
   const { node } = step
   const { forced, self } = node
+  stopAbstaining(step, { id, outcome })
   // It is not the force that this node obeys, or that force is being undone already.
   if (forced?.force.id !== id || forced.undoneBy !== undefined) return
   const isHere = forced.force.site === self.site
@@ -224,17 +263,24 @@ export function onForceOver(step: ServiceStep, { id, outcome }: PastForce): void
   if (outcome === "completed" || !isHere) {
     // A forced membership ends its force by an ordered message, so that all members do so at the same point.
     if (isForced(node)) return
+    if (outcome === "lapsed") doubtSets(step, forced.force.anchor, forced.force)
     dropForce(step, outcome)
     if (isHere) enterGather(step, "force-ended", undefined)
     return
   }
-  // The force of this site was refuted or has lapsed, so others may be acting. This node tells its peers, and
-  // stops each service whose assignment it still follows (`isFollowed`). It then marks all peers as `unmet`,
-  // so that the forced state reaches none of them before the restart has removed it.
+  // The force of this site was refuted or has lapsed, so others may be acting.
   for (const peer of node.peers.keys()) sendForceMessage(step, peer, { kind: "force-over", id, outcome })
+  beginUndo(step, persist(step, { pastForce: { id, outcome }, openForce: awaitedForce(node) }), outcome)
+}
+
+/**
+ * Stops each service whose assignment this node still follows (`isFollowed`). Marks all peers as `unmet`, so
+ * that the forced state reaches none of them before the restart has removed it.
+ */
+function beginUndo(step: ServiceStep, undoneBy: number, outcome: PastForce["outcome"]): void {
+  const { node } = step
   for (const activation of node.activations.values())
     if (isFollowed(activation)) giveUp(step, activation, `the forced quorum is ${outcome}`)
-  const undoneBy = persist(step, { pastForce: { id, outcome } })
   updateHeld(node, { undoneBy, unmet: [...node.peers.keys()] })
   enterGather(step, "force-ended", undefined)
 }

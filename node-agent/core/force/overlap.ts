@@ -16,11 +16,12 @@
  * clocks are good enough.
  */
 
-import type { Instant, NodeId } from "../../../protocol/units.ts"
-import { forcesQuorum } from "../../../protocol/version.ts"
+import { type Instant, millis, type NodeId } from "../../../protocol/units.ts"
+import { abstainsForAnchor, forcesQuorum } from "../../../protocol/version.ts"
 import { sendBytes } from "../link/send.ts"
 import { sealTo, versionWith } from "../link/session.ts"
 import type { SiteMessage } from "../link/site-messages.ts"
+import { awaitedForce } from "../quorum/force-rules.ts"
 import type { ServiceStep } from "../service/state.ts"
 import { noteNewsSent } from "../step/force-changes.ts"
 import type { Overlap } from "../step/force-state.ts"
@@ -64,10 +65,19 @@ const newsInterval = 1_000
 
 export function repeatForceNews(step: ServiceStep): void {
   const { durable, forceNewsAt } = step.node
-  const { forceNews } = durable.state
-  if (forceNews === undefined || (forceNewsAt !== undefined && step.now - forceNewsAt < newsInterval)) return
+  if (durable.state.forceNews === undefined && awaitedForce(step.node) === undefined) return
+  if (forceNewsAt !== undefined && step.now - forceNewsAt < newsInterval) return
   noteNewsSent(step)
-  for (const peer of forceNews.to) sendForceNews(step, peer)
+  for (const peer of step.node.peers.keys()) sendForceNews(step, peer)
+}
+
+/** Asks whether the force for which this node abstains has ended (`lost-anchor.ts`). */
+function askForOutcome(step: ServiceStep, peer: NodeId): void {
+  const force = awaitedForce(step.node)
+  if (force === undefined) return
+  // An older agent takes the question for a notice, which is harmless only at the anchor.
+  if (peer === force.anchor || (versionWith(step.node.sessions, peer) ?? 0) >= abstainsForAnchor)
+    sendForceMessage(step, peer, { kind: "force", force, age: millis(0), isQuestion: true })
 }
 
 /** Also called for each accepted handshake (hello), so that a node which starts gets the news at once. */
@@ -76,6 +86,7 @@ export function sendForceNews(step: ServiceStep, peer: NodeId): void {
   const { forceNews } = durable.state
   if (forceNews?.to.includes(peer))
     sendForceMessage(step, peer, { kind: "force-news", news: forceNews.news, wall })
+  askForOutcome(step, peer)
 }
 
 export function onForceNews(

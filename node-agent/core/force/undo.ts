@@ -87,7 +87,7 @@ export function afterUndo(step: Step, found: DurableState): void {
   // Only the anchor reports the end.
   if (force?.anchor !== self.id) return
   const { id, site, at, off } = force
-  const isRefuted = found.pastForce?.id === id
+  const isRefuted = found.pastForce?.id === id && found.pastForce.outcome === "refuted"
   const detail = isRefuted ? "other nodes were running" : `${self.name} has restarted`
   report(step, "quorum-force-ended", site, detail)
   // A node that was said to be off has answered that it was running, so both sides have acted.

@@ -126,6 +126,15 @@ export function leaveOut(step: LinksStep, request: number, id: NodeId): void {
       request,
       refused("still-here", `${name} is reachable and will get the new key automatically`),
     )
+  if (node.forced !== undefined)
+    return answer(
+      step,
+      request,
+      refused(
+        "no-quorum",
+        `quorum is forced, and without the key ${name} could not learn of that when it returns; bring back enough voters first`,
+      ),
+    )
   update(node, { leftOut: union(leftOut, [id]), nextTelling: now })
   answer(step, request, {
     kind: "done",
@@ -177,7 +186,9 @@ function isNextStepSafe(node: LinksState, keys: RingKeys, now: Instant): boolean
 
 /** The nodes that must have the new key, or seal with it, before this node takes its next step. */
 export function awaitedNodes(node: LinksState, now: Instant): readonly NodeId[] {
-  const { keys, has, sends, leftOut } = node.rotation
+  const { keys, has, sends } = node.rotation
+  // A node that returns must be able to read the notices of a force (SPEC FQ16).
+  const leftOut = node.forced === undefined ? node.rotation.leftOut : []
   const ready = keys?.kind === "accepting" ? has : sends
   return node.config.nodes
     .map(({ id }) => id)

@@ -22,19 +22,44 @@
  * `node.forced` is the force that this node obeys, as the anchor or because it has yielded.
  */
 
-import { after, type Epoch, type Instant, millis, type Ticket } from "../../../protocol/units.ts"
+import {
+  after,
+  type Epoch,
+  epoch,
+  type Instant,
+  millis,
+  type NodeId,
+  type SiteId,
+  type Ticket,
+  type WallTime,
+} from "../../../protocol/units.ts"
+import { heardAt } from "../link/links.ts"
+import type { Force } from "../step/force-state.ts"
 import type { QuorumState } from "./state.ts"
 
-/**
- * A force raises epochs by this much, so that they exceed those that only the absent nodes know. This assumes
- * that the anchor has missed fewer grants than that (SPEC FQ3).
- */
+/** A force raises an epoch by this much if the clock is of no use (SPEC FQ3). */
 export const epochLeap = 1024
+
+/** Unix time in seconds of the start of 2025, from which forced epochs count. */
+const clockOrigin = 1_735_689_600
+
+/** A clock after 2080 is taken to be wrong, because it would leave few epochs below 2^31. */
+const clockEpochMax = 55 * 365 * 86_400
+
+/**
+ * An epoch above `known`, and above those that only the absent nodes know. These may include the epoch of a
+ * force that this node has missed. No constant leap exceeds that, but a clock does, because votes raise an
+ * epoch less than once a second.
+ */
+export function forcedEpoch(known: number, at: WallTime): Epoch {
+  const byClock = Math.floor(at / 1_000) - clockOrigin
+  return epoch(byClock > known && byClock < clockEpochMax ? byClock : known + epochLeap)
+}
 
 /**
  * A force raises the quorum epoch without the witness, so a claim names the epoch that the grant must exceed.
- * An epoch below `epochLeap` cannot come from a force. One in the billions is taken to come from a faulty
- * witness, because it would take millions of forces. The claim names neither.
+ * An epoch below `epochLeap` cannot come from a force. One above 2^31 is taken to come from a faulty
+ * witness, because no force gets there. The claim names neither.
  */
 export function epochToExceed({ ordered: { voiceEpoch } }: QuorumState): { readonly above?: Epoch } {
   return voiceEpoch >= epochLeap && voiceEpoch < 2 ** 31 ? { above: voiceEpoch } : {}
@@ -53,10 +78,26 @@ export function decidesAlone({ view }: QuorumState): boolean {
   return view?.isForced === true && !view.underWay.has("unforce")
 }
 
-/** Whether this node leaves the ticket to another site, whose quorum is forced (SPEC FQ5). */
-export function yieldsTicket({ forced, self, config }: QuorumState, ticket: Ticket): boolean {
-  if (forced === undefined || forced.force.site === self.site) return false
-  return config.tickets.some(({ name, sites }) => name === ticket && sites.includes(forced.force.site))
+/** The force for which this node abstains: it has obeyed it, and has lost its anchor (SPEC FQ14). */
+export function awaitedForce({ durable, forced, peers }: QuorumState): Force | undefined {
+  const { openForce } = durable.state
+  return openForce && openForce.id !== forced?.force.id && peers.has(openForce.anchor) ? openForce : undefined
+}
+
+/** Whether this node leaves the ticket to another site, whose quorum is or may be forced (SPEC FQ5, FQ14). */
+export function yieldsTicket(node: QuorumState, ticket: Ticket): boolean {
+  return isTakenBy(node, node.forced?.force, ticket) || isTakenBy(node, awaitedForce(node), ticket)
+}
+
+/** Whether this node refuses `site` its vote, because a lost anchor elsewhere may hold the ticket. */
+export function withholdsVote(node: QuorumState, ticket: Ticket, site: SiteId): boolean {
+  const force = awaitedForce(node)
+  return force?.site !== site && isTakenBy(node, force, ticket)
+}
+
+function isTakenBy({ self, config }: QuorumState, force: Force | undefined, ticket: Ticket): boolean {
+  if (force === undefined || force.site === self.site) return false
+  return config.tickets.some(({ name, sites }) => name === ticket && sites.includes(force.site))
 }
 
 /** Time between the posts (requests to the witness) of a forced membership that gets no answer. */
@@ -107,4 +148,17 @@ export function isColdHalf({ view, ordered }: QuorumState): boolean {
 /** The witness has reported a force at this site, so its quorum lease is left to the anchor (SPEC FQ12). */
 export function yieldsQuorumLease({ witness: { forcedBy }, peers }: QuorumState): boolean {
   return forcedBy !== undefined && peers.get(forcedBy)?.sameSite === true
+}
+
+/** The named nodes that this node has not heard since the force began. */
+export function unheardSinceForce(node: QuorumState): readonly NodeId[] {
+  const { forced } = node
+  return forced?.unmet.filter((id) => (heardAt(node, id) ?? forced.since) <= forced.since) ?? []
+}
+
+/** Whether the force proves that the node is off (SPEC FQ2). A node may return within a view. */
+export function isOffByForce(node: QuorumState, id: NodeId): boolean {
+  const { force } = node.ordered
+  if (!isForced(node) || force === undefined || force.id !== node.forced?.force.id) return false
+  return force.off.includes(id) && unheardSinceForce(node).includes(id)
 }

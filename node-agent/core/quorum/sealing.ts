@@ -23,7 +23,7 @@ import { sealsAtWitness } from "../../../protocol/version.ts"
 import type { Memo } from "../../../protocol/witness/lease.ts"
 import { versionWith } from "../link/session.ts"
 import { persist } from "../step/step.ts"
-import { hasQuorum } from "./rights.ts"
+import { hasVotedQuorum } from "./rights.ts"
 import type { QuorumState, QuorumStep, View } from "./state.ts"
 import { postSoon } from "./witness-state.ts"
 
@@ -63,7 +63,7 @@ export function trackSealing(step: QuorumStep): void {
   const isUpgraded = older.length < sealing.older.length
   // Neither versions nor keys have changed since the last floor.
   if (!isUpgraded && sealing.floor?.key === key && sealing.floor.keyCount === keyCount) return
-  if (!hasQuorum(node, now)) return
+  if (!hasVotedQuorum(node, now)) return
   const members = [...view.incarnations].map(([id, incarnation]) => ({ node: id, incarnation }))
   const floor = { key, keyCount, configuration: config.version, ring: view.ring.sequence, members }
   persist(step, { sealing: { ...sealing, older, floor } })

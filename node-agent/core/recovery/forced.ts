@@ -1,49 +1,105 @@
 /** What a forced quorum, and a cold start, mean for a new membership (SPEC FQ2, FQ3, FQ6). */
 
 import { elapsed, epoch, type Instant, instant, millis, type NodeId } from "../../../protocol/units.ts"
-import { forcesQuorum } from "../../../protocol/version.ts"
-import { coldUntil, epochLeap } from "../quorum/force-rules.ts"
+import { abstainsForAnchor, forcesQuorum } from "../../../protocol/version.ts"
+import { awaitedForce, coldUntil, forcedEpoch, unheardSinceForce } from "../quorum/force-rules.ts"
+import type { OrderedState } from "../replicated/state.ts"
 import { ringVersion } from "../ring/token.ts"
-import type { ServiceStep } from "../service/state.ts"
-import { hold, noteUptime, updateHeld } from "../step/force-changes.ts"
+import type { ServiceState, ServiceStep } from "../service/state.ts"
+import { closeForce, hold, noteUptime, storeOpenForce, updateHeld } from "../step/force-changes.ts"
 import type { Force } from "../step/force-state.ts"
 import { highestEpoch } from "../ticket/edited-services.ts"
-import { updateTicket } from "../ticket/site-vote.ts"
+import { maxEpoch, updateTicket } from "../ticket/site-vote.ts"
 import { holdsTicket } from "../ticket/votes.ts"
 import type { Report } from "./report.ts"
 
 type Reports = ReadonlyMap<NodeId, Report>
 
 export function reportedForce({ node, now }: ServiceStep): Pick<Report, "forced" | "uptime"> {
-  const { forced, self, ring, view } = node
-  const age = (since: Instant) => millis(Math.floor(elapsed(since, now)))
+  const { ring, view } = node
   const hasJoiner = [...(ring?.incarnations ?? [])].some(([id, each]) => view?.incarnations.get(id) !== each)
   return {
-    forced: forced?.force.site === self.site ? { force: forced.force, age: age(forced.since) } : undefined,
-    uptime: view !== undefined && hasJoiner ? age(node.runningSince) : undefined,
+    forced: forceAtSite(node, now),
+    uptime: view !== undefined && hasJoiner ? millis(Math.floor(elapsed(node.runningSince, now))) : undefined,
   }
+}
+
+function forceAtSite(node: ServiceState, now: Instant): Report["forced"] {
+  const { forced, self } = node
+  if (forced?.force.site !== self.site) {
+    const force = awaitedForce(node)
+    return force?.site === self.site ? { force, age: millis(0), abstains: true } : undefined
+  }
+  // Without the anchor's report, the membership has its ordinary votes (SPEC FQ15).
+  if (forced.uninformed.length > 0 || hasStoredEnd(node)) return undefined
+  const age = millis(Math.floor(elapsed(forced.since, now)))
+  return { force: forced.force, age, off: unheardSinceForce(node) }
+}
+
+/** Whether this anchor has received the end of its force, which others may have delivered. */
+function hasStoredEnd({ forced, self, durable: { state } }: ServiceState): boolean {
+  const { id, outcome } = state.pastForce ?? {}
+  return forced?.force.anchor === self.id && id === forced.force.id && outcome === "completed"
+}
+
+/** The members that know of a force at this site whose anchor is absent. Their votes do not count. */
+export function abstainersIn(reports: Reports): readonly NodeId[] {
+  return [...reports].flatMap(([id, { forced }]) => (forced && !reports.has(forced.force.anchor) ? [id] : []))
 }
 
 /** The force under which the membership acts, or `yields` if a member obeys one whose anchor is absent. */
 export function adoptForce(step: ServiceStep, reports: Reports): Force | "yields" | undefined {
   const { node, now } = step
   if (node.forced?.undoneBy !== undefined) return "yields"
+  if (hasStoredEnd(node)) closeForce(step)
   const anchored = [...reports].find(([id, { forced }]) => forced?.force.anchor === id)?.[1].forced
-  if (!anchored)
-    return [...reports.values()].some(({ forced }) => forced && !reports.has(forced.force.anchor))
-      ? "yields"
-      : undefined
+  if (!anchored) {
+    // An older member takes an abstainer for a node that obeys, and all members must decide alike.
+    const obeys = (id: NodeId) => ringVersion(node) < abstainsForAnchor || !reports.get(id)?.forced?.abstains
+    return abstainersIn(reports).some(obeys) ? "yields" : undefined
+  }
   const { force, age } = anchored
   if (node.forced?.force.id !== force.id) hold(step, force, instant(now - age))
+  storeOpenForce(step, force)
   updateHeld(node, { unmet: node.forced?.unmet.filter((id) => !reports.has(id)) ?? [] })
-  if ([...reports.values()].every(({ ordered }) => ordered.voiceEpoch < force.epoch)) leapTickets(step)
+  if (isFirstUnder(force, reports)) leapTickets(step, force)
   return force
 }
 
-function leapTickets({ node, now }: ServiceStep): void {
+function isFirstUnder(force: Force, reports: Reports): boolean {
+  const anchor = reports.get(force.anchor)
+  // An anchor of 0.4.0 keeps no force in its state.
+  return anchor?.forced?.off === undefined
+    ? [...reports.values()].every(({ ordered }) => ordered.voiceEpoch < force.epoch)
+    : anchor.ordered.force?.id !== force.id
+}
+
+/**
+ * The state of a new membership. If it is forced, its state is newer than any that absent nodes or the memo
+ * have (SPEC FQ3), and has only what the operator has said for this very force (SPEC FQ2, FQ10).
+ */
+export function underForce(merged: OrderedState, force: Force | undefined, reports: Reports): OrderedState {
+  const { force: _, ...state } = merged
+  if (force === undefined) return state
+  const voiceEpoch = maxEpoch(state.voiceEpoch, force.epoch)
+  const number = { ...state.number, voice: voiceEpoch }
+  const isFirst = isFirstUnder(force, reports)
+  const services = isFirst ? state.services.map(({ lossAccepted: _, ...record }) => record) : state.services
+  // Only the anchor was in every forced membership, so only its list shows all nodes that have returned.
+  const ofAnchor = reports.get(force.anchor)
+  const last = ofAnchor?.forced?.off && ofAnchor.ordered.force?.off
+  const isUnheard = (id: NodeId) =>
+    [...reports.values()].every(
+      ({ forced }) => forced?.force.id !== force.id || (forced.off?.includes(id) ?? true),
+    )
+  const off = (isFirst ? force.off : (last ?? [])).filter((id) => !reports.has(id) && isUnheard(id))
+  return { ...state, services, force: { id: force.id, off }, voiceEpoch, number, changed: number }
+}
+
+function leapTickets({ node, now }: ServiceStep, force: Force): void {
   for (const state of node.tickets.values()) {
     if (holdsTicket(node, state, now)) continue
-    const heardEpoch = epoch(highestEpoch(node, state) + epochLeap)
+    const heardEpoch = forcedEpoch(highestEpoch(node, state), force.at)
     updateTicket(node, state.ticket, () => ({
       heardEpoch,
       epoch: epoch(0),

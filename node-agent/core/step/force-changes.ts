@@ -5,6 +5,7 @@
 
 import { type Instant, instant, type Millis } from "../../../protocol/units.ts"
 import type { Force, HeldForce } from "./force-state.ts"
+import { report } from "./notices.ts"
 import type { StepState } from "./state.ts"
 import { log, persist, type Step } from "./step.ts"
 
@@ -12,11 +13,31 @@ import { log, persist, type Step } from "./step.ts"
 export function hold(step: Step, force: Force, since: Instant): void {
   const { node, now } = step
   const unmet = force.off.filter((id) => id !== node.self.id)
-  node.forced = { force, since, unmet, nextNotice: now, undoneBy: undefined }
+  const isAnchor = force.anchor === node.self.id
+  const unnamed = node.config.nodes.map(({ id }) => id).filter((id) => !force.off.includes(id))
+  const uninformed = isAnchor ? unnamed.filter((id) => id !== force.anchor) : []
+  const sign = { age: -1, at: now }
+  node.forced = { force, since, unmet, uninformed, storedBy: 0, sign, nextNotice: now, undoneBy: undefined }
   log(step, "warn", "force-obeyed", { force: force.id, off: force.off.join(",") })
-  const { tickets, pledges, inSync, beforeForce } = node.durable.state
-  if (force.site === node.self.site && beforeForce === undefined)
-    persist(step, { beforeForce: { force, incarnation: node.incarnation, tickets, pledges, inSync } })
+  if (force.site !== node.self.site) return
+  // If this force replaces another, a start undoes both. So the saved state and its epoch stay those of the
+  // first.
+  const { tickets, pledges, inSync, beforeForce: first } = node.durable.state
+  const beforeForce = first
+    ? { ...first, force: { ...force, epoch: first.force.epoch } }
+    : { force, incarnation: node.incarnation, tickets, pledges, inSync }
+  persist(step, { beforeForce, ...(isAnchor && { openForce: undefined }) })
+}
+
+/** Stores that the anchor may be acting, if this node's vote could set up a rival to it (SPEC FQ14). */
+export function storeOpenForce(step: Step, force: Force): void {
+  const { self, config, durable } = step.node
+  const isRival =
+    force.site === self.site ||
+    config.tickets.some(({ sites }) => sites.includes(force.site) && sites.includes(self.site))
+  const openForce = isRival && force.anchor !== self.id ? force : undefined
+  if (openForce?.id !== durable.state.openForce?.id)
+    updateHeld(step.node, { storedBy: persist(step, { openForce }) })
 }
 
 export function updateHeld(node: StepState, change: Partial<HeldForce>): void {
@@ -25,6 +46,15 @@ export function updateHeld(node: StepState, change: Partial<HeldForce>): void {
 
 export function forgetHeld(node: StepState): void {
   node.forced = undefined
+}
+
+/** The force has ended at its anchor, so this node neither obeys it nor abstains for it. */
+export function closeForce(step: Step): void {
+  const { forced, self, durable } = step.node
+  if (forced === undefined) return
+  if (forced.force.anchor === self.id) report(step, "quorum-force-ended", self.site, "enough voters are back")
+  if (durable.state.openForce?.id === forced.force.id) persist(step, { openForce: undefined })
+  forgetHeld(step.node)
 }
 
 export function noteActing({ node, now }: Step): void {

@@ -23,6 +23,12 @@ export interface HeldForce {
   readonly since: Instant
   /** The nodes in `off` that have not yielded yet. Only notices pass between them and this node. */
   readonly unmet: readonly NodeId[]
+  /** On the anchor: the nodes outside `off` that do not obey yet. The force waits for them (SPEC FQ15). */
+  readonly uninformed: readonly NodeId[]
+  /** No notice is sent before this write is on the disk. */
+  readonly storedBy: number
+  /** The latest sign of the anchor: the age in its notice, and when that was on this node's clock. */
+  readonly sign: { readonly age: number; readonly at: Instant }
   readonly nextNotice: Instant
   /** The force is being undone. The agent restarts when this write is on the disk. */
   readonly undoneBy: number | undefined
@@ -51,7 +57,12 @@ interface Lapse extends Pick<Force, "id" | "site"> {
 export type ForceNews = Overlap | Lapse
 
 /** Whether the set follows from a loss that was accepted under the force. `before`: the earlier sets. */
-export function isForcedSet(set: InSyncSet, { epoch }: Force, before: readonly InSyncSet[] = []): boolean {
+export function isForcedSet(set: InSyncSet, force: Force, before: readonly InSyncSet[] = []): boolean {
   const found = before.find(({ service }) => service === set.service)
-  return Number(set.number.split(".").at(-3)) >= epoch && set.history !== found?.history
+  return isSetSince(set, force) && set.history !== found?.history
+}
+
+/** Whether the set was ordered at the quorum epoch of the force, or a later one. */
+export function isSetSince(set: InSyncSet, { epoch }: Force): boolean {
+  return Number(set.number.split(".").at(-3)) >= epoch
 }

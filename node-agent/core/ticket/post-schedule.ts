@@ -92,6 +92,7 @@ function nextQuorumClaim(node: TicketsState): Instant {
 const pace: Derivation<TicketsState, number> = {
   parts: (node) => [
     node.forced,
+    node.durable.state.openForce,
     node.config,
     node.self,
     node.witness,

@@ -2,7 +2,7 @@
 
 import type { Instant, NodeId, WallTime } from "../../../protocol/units.ts"
 import { refusalOf, silentNodes } from "../../core/force/command.ts"
-import { isForced } from "../../core/quorum/force-rules.ts"
+import { awaitedForce, isForced } from "../../core/quorum/force-rules.ts"
 import type { ServiceState } from "../../core/service/state.ts"
 import { nameOf } from "../../core/step/step.ts"
 import { isPresentElsewhere } from "../../core/ticket/in-sync-sites.ts"
@@ -24,14 +24,14 @@ export interface ForceStatus {
 
 export function forceStatus(node: ServiceState, now: Instant): ForceStatus {
   const names = (ids: readonly NodeId[]) => ids.map((id) => nameOf(node, id))
-  const { force } = node.forced ?? {}
+  const force = node.forced?.force ?? awaitedForce(node)
   const anchor = force?.anchor ?? reportedAnchor(node)
   const here = isForced(node)
   const details = force && { off: names(force.off), at_ms: force.at }
   const off = here ? [] : silentNodes(node, now)
   return {
     ...(anchor !== undefined && { forced: { node: nameOf(node, anchor), here, ...details } }),
-    ...(off.length > 0 && refusalOf(node, off, now) === undefined && { forceable: names(off) }),
+    ...(off.length > 0 && refusalOf(node, { off }, now) === undefined && { forceable: names(off) }),
   }
 }
 

@@ -38,6 +38,7 @@ export function placementInputs(node: ServiceState): readonly unknown[] {
     node.addedServices,
     node.highWater,
     node.durable.state.beforeForce,
+    node.durable.state.openForce,
     node.fenceCalls,
     node.witness.failures > 0,
   ]

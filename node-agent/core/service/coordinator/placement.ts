@@ -10,6 +10,7 @@ import { kindIn } from "../../../../protocol/configuration/kind.ts"
 import { after, type Instant, instant, type Millis, millis, type NodeId } from "../../../../protocol/units.ts"
 import { isBeingReplaced } from "../../configuration/change.ts"
 import { isHeld } from "../../configuration/holds.ts"
+import { isOffByForce } from "../../quorum/force-rules.ts"
 import type { View } from "../../quorum/state.ts"
 import { ticketEpochIn } from "../../replicated/activation-epoch.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
@@ -242,10 +243,8 @@ function assignWhenFenced(node: ServiceState, situation: Situation, target: Node
     const at = after(endOfRights(node, situation), margin)
     return now >= at ? { kind: "assign", node: target } : { kind: "wait", node: target, at, suspects }
   }
-  // The operator has vouched for the nodes that a force names (SPEC FQ2).
-  const vouched = situation.view.isForced === true ? node.forced?.unmet : undefined
   const open = suspects
-    .filter((suspect) => !vouched?.includes(suspect))
+    .filter((suspect) => !isOffByForce(node, suspect))
     .filter((suspect) => !isConfirmedOff(node.ordered, situation.record, situation.ticket, suspect))
     .filter((suspect) => !isCleared(node, service, situation.ticket, suspect))
   const [first] = open

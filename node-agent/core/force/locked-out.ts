@@ -1,0 +1,31 @@
+/**
+ * Named nodes that run with another ring key, after a rotation has left one side out (SPEC FQ16).
+ *
+ * They cannot read the notices of a force, so they never yield. Only the anchor can prevent the split brain,
+ * by giving the force up. Their hellos cannot be authenticated, so they only ever take rights away.
+ */
+
+import { viewStanding } from "../../../protocol/configuration/votes.ts"
+import { elapsed, type Instant, type NodeId } from "../../../protocol/units.ts"
+import { heardAt } from "../link/links.ts"
+import type { ServiceState } from "../service/state.ts"
+
+/** In ms: several hellos. */
+const heardWithin = 5_000
+
+/** Those of the nodes that are heard, but only with a key that this node lacks. */
+export function lockedOut(node: ServiceState, ids: readonly NodeId[], now: Instant): readonly NodeId[] {
+  const isRecent = (at: Instant | undefined) => at !== undefined && elapsed(at, now) < heardWithin
+  return ids.filter((id) => isRecent(node.links.peers.get(id)?.otherKeyAt) && !isRecent(heardAt(node, id)))
+}
+
+/** Whether these nodes could get quorum, with the witness if need be, here or at a rival site. */
+export function couldCompete({ config, self }: ServiceState, ids: readonly NodeId[]): boolean {
+  const rivals = config.tickets.flatMap(({ sites }) => (sites.includes(self.site) ? sites : []))
+  return config.nodes.some(
+    ({ id, site }) =>
+      ids.includes(id) &&
+      [self.site, ...rivals].includes(site) &&
+      viewStanding(config, site, ids).kind !== "minority",
+  )
+}

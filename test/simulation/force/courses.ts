@@ -1,0 +1,208 @@
+/** Courses of a forced quorum that each need one rule. The operator tells the truth in all of them. */
+
+import { nodeId } from "../../../protocol/units.ts"
+import { service } from "../../support/config-builder.ts"
+import { selfLease } from "../../support/layouts.ts"
+import { ledger } from "../replicas/setup.ts"
+import { ForcedCluster } from "./troubles.ts"
+
+class Broken extends Error {}
+
+function need(holds: boolean | undefined, otherwise: string): void {
+  if (holds !== true) throw new Broken(otherwise)
+}
+
+/** The nodes `off` and the witness fail, and the operator forces `anchor`. */
+function forced(cluster: ForcedCluster, anchor: number, ...off: readonly number[]): ForcedCluster {
+  cluster.lose(...off)
+  const answer = cluster.force(anchor, ...off)
+  need(answer?.kind === "done", `refused: ${answer?.message}`)
+  cluster.run(5)
+  return cluster
+}
+
+function promoted(cluster: ForcedCluster, id: number): ForcedCluster {
+  need(cluster.owners.length === 0, "promoted without accept-loss")
+  need(cluster.acceptLoss(id) && cluster.runsWithin(30), "not promoted after accept-loss")
+  cluster.run(10)
+  return cluster
+}
+
+/** n4 acknowledges writes without n3 and dies, before n3 has given up on it. Then n3 is forced. */
+function forcedTwice(): ForcedCluster {
+  const cluster = promoted(forced(new ForcedCluster([4], "database"), 4, 1, 2), 4)
+  cluster.isolate(4)
+  cluster.run(6)
+  return forced(cluster, 3, 1, 2, 4)
+}
+
+const ownServices = (south: readonly string[]) => ({
+  ticket: ["north", "south"].map((site) => ({ name: site, sites: [site] })),
+  service: [
+    service("shop", { ...selfLease, ticket: "north", nodes: ["n1"] }),
+    service(ledger, { ...selfLease, ticket: "south", nodes: south }),
+  ],
+})
+
+/** The anchor n3 is cut off while the end of its force goes round the ring. */
+function cutDuringEnd(isReached: (cluster: ForcedCluster) => boolean): ForcedCluster {
+  const cluster = forced(new ForcedCluster([3]), 3, 1, 2)
+  cluster.world.start(1, 2)
+  need(
+    cluster.world.runUntil(() => isReached(cluster), 20_000),
+    "the force did not end",
+  )
+  cluster.isolate(3)
+  cluster.run(40)
+  return cluster
+}
+
+export const courses = {
+  "[FQ2] a node that has returned no longer counts as off"() {
+    const cluster = forced(new ForcedCluster([4], "operator"), 4, 1, 2, 3)
+    cluster.world.start(2)
+    cluster.run(8)
+    cluster.give(4, { kind: "service-move", service: ledger, to: nodeId(2) })
+    cluster.run(5)
+    need(`${cluster.owners}` === "2", "the service did not move")
+    cluster.world.kill(2)
+    cluster.run(10)
+    cluster.world.start(1)
+    cluster.run(20)
+    return cluster
+  },
+  "[FQ3] a force is above one that its node has missed"() {
+    const cluster = forced(new ForcedCluster([2]), 1, 2)
+    cluster.world.witnessUp = true
+    cluster.run(20)
+    cluster.reboot(1)
+    need(cluster.runsWithin(60), "n1 did not continue")
+    cluster.lose(1)
+    cluster.world.start(2)
+    need(forced(cluster, 2, 1).runsWithin(5), "n2 runs nothing")
+    return cluster
+  },
+  "[FQ10] a second force needs its own accepted loss"() {
+    const cluster = forcedTwice()
+    cluster.run(25)
+    return promoted(cluster, 3)
+  },
+  "[FQ10] votes that end a second force do not replace the accepted loss"() {
+    const cluster = forcedTwice()
+    cluster.world.start(1, 2)
+    cluster.run(40)
+    need(cluster.status(3).forced === undefined, "the force did not end")
+    return promoted(cluster, 3)
+  },
+  "[FQ9] a force ends beside a node that was reinstalled"() {
+    const cluster = forced(new ForcedCluster([2]), 2, 1)
+    const epoch = cluster.world.epochOf(2, ledger)
+    cluster.world.loseDisk(1)
+    cluster.world.start(1)
+    cluster.run(60)
+    need(cluster.status(2).forced === undefined, "the force did not end")
+    need(cluster.world.epochOf(2, ledger) === epoch, "the service was stopped")
+    return cluster
+  },
+  "[FQ9] an anchor that has stored the end is not forced again": () =>
+    cutDuringEnd(({ world }) =>
+      [1, 2].some(
+        (id) => world.core(id).durable.state.pastForce !== undefined && world.core(id).forced === undefined,
+      ),
+    ),
+  "[FQ9] an end that the anchor has missed frees no vote": () =>
+    cutDuringEnd(({ world }) => world.core(1).durable.state.pastForce !== undefined),
+  "[FQ14] another site does not keep a dead force alive"() {
+    const cluster = forced(new ForcedCluster([1, 3], "self-lease", ownServices(["n2", "n3", "n4"])), 4, 2, 3)
+    cluster.lose(4)
+    cluster.world.start(2, 3)
+    need(cluster.runsWithin(40), "the majority runs nothing")
+    return cluster
+  },
+  "[FQ14] a majority continues beside a node that knew the dead anchor"() {
+    const cluster = forced(new ForcedCluster([5]), 5, 1, 2, 3)
+    cluster.lose(5)
+    cluster.world.start(1, 2, 3)
+    need(cluster.runsWithin(40), "the majority runs nothing")
+    cluster.run(10)
+    cluster.lose(1)
+    need(cluster.runsWithin(10), "n4 has not got its vote back")
+    return cluster
+  },
+  "[FQ14] survivors that lose the anchor abstain, also after a reboot"() {
+    const cluster = forced(new ForcedCluster([1, 3]), 4, 1)
+    cluster.isolate(4)
+    cluster.world.witnessUp = true
+    cluster.run(40)
+    cluster.reboot(2, 3)
+    cluster.run(40)
+    need(`${cluster.owners}` === "4", `the service runs on ${cluster.owners}`)
+    need(forced(cluster, 2, 1, 4).runsWithin(20), "a second force does not help")
+    return cluster
+  },
+  "[FQ14] another site that loses the anchor leaves it the ticket"() {
+    const cluster = forced(new ForcedCluster([2, 2]), 4, 1)
+    cluster.isolate(4)
+    cluster.world.witnessUp = true
+    cluster.run(70)
+    return cluster
+  },
+  "[FQ15] a force waits for the survivors to learn of it"() {
+    const cluster = new ForcedCluster([1, 3])
+    cluster.lose(1)
+    cluster.isolate(4)
+    need(cluster.force(4, 1)?.kind === "done", "refused")
+    cluster.world.witnessUp = true
+    cluster.run(50)
+    need(cluster.status(4).forced === undefined, "the force did not lapse")
+    return cluster
+  },
+  "[FQ1] a second site is refused until the first force has ended"() {
+    const cluster = forced(new ForcedCluster([2, 2], "self-lease", ownServices(["n3", "n4"])), 1, 2, 4)
+    need(cluster.status(3).forceable === undefined, "the status advises a second force")
+    need(cluster.force(3, 2, 4)?.message.startsWith("quorum is forced on n1, and"), "not refused")
+    cluster.world.start(2)
+    need(forced(cluster, 3, 4).runsWithin(10), "south runs nothing")
+    return cluster
+  },
+  "[FQ16] no node is left out of a rotation during a force"() {
+    const cluster = forced(new ForcedCluster([3]), 3, 1, 2)
+    cluster.give(3, { kind: "key-rotate" })
+    need(cluster.give(3, { kind: "key-leave-out", node: nodeId(1) })?.kind === "refused", "not refused")
+    cluster.world.start(1, 2)
+    cluster.run(20)
+    need(
+      cluster.ids.every((id) => cluster.world.host(id).ringKeys.key.startsWith("2.")),
+      "not rotated",
+    )
+    return cluster
+  },
+  "[FQ16] an anchor gives way to nodes that cannot read its notices"() {
+    const cluster = new ForcedCluster([3])
+    cluster.lose(3)
+    cluster.give(1, { kind: "key-rotate" })
+    cluster.give(1, { kind: "key-leave-out", node: nodeId(3) })
+    cluster.run(10)
+    cluster.lose(1, 2)
+    cluster.world.start(3)
+    forced(cluster, 3, 1, 2)
+    // The others cannot know the forced epochs (SPEC FQ11.2).
+    cluster.world.tolerate((rule) => rule === "I3")
+    cluster.world.start(1, 2)
+    cluster.run(20)
+    need(cluster.force(3, 1, 2)?.message.includes("another ring key: n1, n2"), "not refused")
+    return cluster
+  },
+} satisfies Record<string, () => ForcedCluster>
+
+export type Course = keyof typeof courses
+
+/** Returns what went wrong, if anything. */
+export function playCourse(course: Course): string | undefined {
+  try {
+    return courses[course]().world.violations[0]
+  } catch (cause) {
+    if (cause instanceof Broken) return cause.message
+    throw cause
+  }
+}
