@@ -45,7 +45,7 @@ export function activationsToExceed(start: Model, before: Model, after: Model): 
   const anchor = anchorOf(start)
   const current = after.machines.find(({ id }) => id === anchor?.id)
   if (anchor === undefined || current === undefined) return before.activations
-  const hasLapsed = current.life > anchor.life && current.disk.pastForce?.outcome !== "completed"
+  const hasLapsed = current.life > anchor.life && current.disk?.pastForce?.outcome !== "completed"
   if (!hasLapsed && rightfulOwner(start) === undefined) return before.activations
   const [owner] = ownersBeside(anchor, start)
   return new Map(

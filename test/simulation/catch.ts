@@ -1,6 +1,8 @@
 /** Searches for a run that catches a removed rule. */
+
 import { configOf } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
+import type { playCourse } from "./force/courses.ts"
 import type { playEmergency } from "./force/emergency.ts"
 import type { Mutation } from "./mutations.ts"
 import type * as schedulesModule from "./schedules.ts"
@@ -22,6 +24,13 @@ export async function catchMutation(
   { patches, shown }: Mutation,
   atMost = seedsMax,
 ): Promise<Caught | undefined> {
+  if (shown.by === "course") {
+    const patched = (await importPatched("test/simulation/force/courses.ts", patches)) as {
+      playCourse: typeof playCourse
+    }
+    const what = orAssertion(() => patched.playCourse(shown.course))
+    return what === undefined ? undefined : { by: "a course of a forced quorum", what }
+  }
   if (shown.by === "emergency") {
     const patched = (await importPatched("test/simulation/force/emergency.ts", patches)) as {
       playEmergency: typeof playEmergency

@@ -21,6 +21,7 @@ import { enterGather } from "../ring/membership.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
 import { storeOpenForce, updateHeld } from "../step/force-changes.ts"
 import { type Force, isSetSince, type PastForce } from "../step/force-state.ts"
+import type { InSyncSet } from "../step/replica.ts"
 import { persist } from "../step/step.ts"
 import { newestSet, siteOf } from "../ticket/in-sync-sites.ts"
 import { holdsTicket } from "../ticket/votes.ts"
@@ -67,12 +68,29 @@ export function knownOutcome(
   return anchor === self.id ? { id, outcome: "lapsed" } : undefined
 }
 
+/** The receiver votes again at once, perhaps before any mark or set of the anchor has reached it. */
+export function sendOutcome(step: ServiceStep, to: NodeId, force: Force, past: PastForce): void {
+  const { node, now } = step
+  const isLoneAnchor = force.anchor === node.self.id && !hasQuorum(node, now)
+  const written = node.config.services.flatMap((service) => {
+    if (service.replicas !== true || past.outcome !== "lapsed") return []
+    const set = newestSet(node, service)
+    const isUnshared = isLoneAnchor && (set === undefined || isSetSince(set, force))
+    return isUnshared || (set !== undefined && isDoubted(node, set)) ? [service.name] : []
+  })
+  sendForceMessage(step, to, { kind: "force-over", ...past, written })
+}
+
+function isDoubted({ highWater }: ServiceState, { service, history }: InSyncSet): boolean {
+  return history !== undefined && (highWater.get(service)?.highest.history ?? 0) > history
+}
+
 export function answerAbstainer(step: ServiceStep, to: NodeId, force: Force): void {
   const { node, now } = step
   // The abstainer gets this node's notices.
   if (node.forced !== undefined) return
   const past = knownOutcome(node, force)
-  if (past !== undefined) return sendForceMessage(step, to, { kind: "force-over", ...past })
+  if (past !== undefined) return sendOutcome(step, to, force, past)
   if (hasSuperseded(node, force, to, now))
     sendForceMessage(step, to, { kind: "force-superseded", id: force.id })
 }
@@ -100,21 +118,21 @@ export function stopAbstaining(step: ServiceStep, { id, outcome }: PastForce): v
   persist(step, { openForce: undefined })
   // Votes are counted when a membership forms.
   if (force.site === step.node.self.site) enterGather(step, "force-ended", undefined)
-  else if (outcome === "lapsed") doubtSets(step, force.anchor, force)
+  else if (outcome === "lapsed") doubtSets(step, force.anchor, (set) => isSetSince(set, force))
 }
 
 /**
  * A lost anchor may have dropped replicas from an in-sync set without telling any voter. So the known sets
  * prove nothing, even once ordinary votes are back. A high-water mark of a later history stops each promotion
- * until an operator accepts the loss (SPEC FQ10). With `since`, only the sets of that force are doubted.
+ * until an operator accepts the loss (SPEC FQ10).
  */
-export function doubtSets(step: ServiceStep, anchor: NodeId, since?: Force): void {
+export function doubtSets(step: ServiceStep, anchor: NodeId, isAffected: (set: InSyncSet) => boolean): void {
   const { node } = step
   for (const service of node.config.services) {
     const set = newestSet(node, service)
-    if (set?.history === undefined || (since !== undefined && !isSetSince(set, since))) continue
+    if (set?.history === undefined || isDoubted(node, set) || !isAffected(set)) continue
     if (!service.nodes.some((id) => siteOf(node, id) === siteOf(node, anchor))) continue
     const mark = { ...set.floor, service: service.name, history: set.history + 1, nodes: [], time: node.wall }
-    learnMark(step, mark, node.self.id)
+    learnMark(step, { ...mark, lostAnchor: anchor }, node.self.id)
   }
 }

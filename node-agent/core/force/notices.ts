@@ -35,7 +35,7 @@ import { enterGather } from "../ring/membership.ts"
 import { giveUp, isFollowed } from "../service/activations.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
 import { forgetHeld, hold, noteActing, updateHeld } from "../step/force-changes.ts"
-import type { Force, HeldForce, PastForce } from "../step/force-state.ts"
+import { type Force, type HeldForce, isSetSince, type PastForce } from "../step/force-state.ts"
 import { log, nameOf, persist } from "../step/step.ts"
 import { holderHeard } from "../ticket/reports/status.ts"
 import { boundTo, updateTicket } from "../ticket/site-vote.ts"
@@ -50,6 +50,7 @@ import {
   knownOutcome,
   type Notice,
   noteSign,
+  sendOutcome,
   stopAbstaining,
 } from "./lost-anchor.ts"
 import {
@@ -156,7 +157,7 @@ export function onNotice(step: ServiceStep, from: NodeId, notice: Notice): void 
     const since = instant(now - age)
     const past = outcomeOf(step, force, since)
     // The force has ended, or this node refutes it.
-    if (past !== undefined) return sendForceMessage(step, from, { kind: "force-over", ...past })
+    if (past !== undefined) return sendOutcome(step, from, force, past)
     // This node neither refutes nor yields, so the sender stays cut off from it and keeps asking.
     if (!mayYield(node, force, since)) return
     // The sender is about to give the force up, which this node may just have done.
@@ -238,7 +239,8 @@ export function obey(step: ServiceStep, force: Force, since: Instant): void {
   const replaced = forced?.force ?? awaitedForce(step.node)
   const lost = replaced?.anchor ?? witness.forcedBy
   // A named node comes too late for this: the operator may have accepted the loss already.
-  if (lost !== undefined && lost !== force.anchor && !force.off.includes(self.id)) doubtSets(step, lost)
+  if (lost !== undefined && lost !== force.anchor && !force.off.includes(self.id))
+    doubtSets(step, lost, () => true)
   hold(step, force, since)
   // `hold` has made this the force that the node obeys, so `yieldsTicket` is now true for the tickets that a
   // forced other site may hold. The votes that this site has collected for them may outlast the force, and
@@ -251,9 +253,14 @@ export function obey(step: ServiceStep, force: Force, since: Instant): void {
 }
 
 /** A peer or the witness reports how a force has ended. */
-export function onForceOver(step: ServiceStep, { id, outcome }: PastForce): void {
+export function onForceOver(
+  step: ServiceStep,
+  { id, outcome, written = [] }: PastForce & { readonly written?: readonly string[] },
+): void {
   const { node } = step
   const { forced, self } = node
+  const ended = [forced?.force, awaitedForce(node)].find((force) => force?.id === id)
+  if (ended !== undefined) doubtSets(step, ended.anchor, (set) => written.includes(set.service))
   stopAbstaining(step, { id, outcome })
   // It is not the force that this node obeys, or that force is being undone already.
   if (forced?.force.id !== id || forced.undoneBy !== undefined) return
@@ -263,13 +270,13 @@ export function onForceOver(step: ServiceStep, { id, outcome }: PastForce): void
   if (outcome === "completed" || !isHere) {
     // A forced membership ends its force by an ordered message, so that all members do so at the same point.
     if (isForced(node)) return
-    if (outcome === "lapsed") doubtSets(step, forced.force.anchor, forced.force)
+    if (outcome === "lapsed") doubtSets(step, forced.force.anchor, (set) => isSetSince(set, forced.force))
     dropForce(step, outcome)
     if (isHere) enterGather(step, "force-ended", undefined)
     return
   }
   // The force of this site was refuted or has lapsed, so others may be acting.
-  for (const peer of node.peers.keys()) sendForceMessage(step, peer, { kind: "force-over", id, outcome })
+  for (const peer of node.peers.keys()) sendOutcome(step, peer, forced.force, { id, outcome })
   beginUndo(step, persist(step, { pastForce: { id, outcome }, openForce: awaitedForce(node) }), outcome)
 }
 

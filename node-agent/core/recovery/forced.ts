@@ -42,9 +42,11 @@ function hasStoredEnd({ forced, self, durable: { state } }: ServiceState): boole
   return forced?.force.anchor === self.id && id === forced.force.id && outcome === "completed"
 }
 
-/** The members that know of a force at this site whose anchor is absent. Their votes do not count. */
-export function abstainersIn(reports: Reports): readonly NodeId[] {
-  return [...reports].flatMap(([id, { forced }]) => (forced && !reports.has(forced.force.anchor) ? [id] : []))
+/** The members whose votes do not count, because a force at this site may still be acting (SPEC FQ14). */
+export function abstainersIn(node: ServiceState, reports: Reports): readonly NodeId[] {
+  // Older members know no abstention, and all members must count alike. `adoptForce` makes up for that.
+  if (ringVersion(node) < abstainsForAnchor) return []
+  return [...reports].flatMap(([id, { forced }]) => (forced?.abstains === true ? [id] : []))
 }
 
 /** The force under which the membership acts, or `yields` if a member obeys one whose anchor is absent. */
@@ -54,9 +56,11 @@ export function adoptForce(step: ServiceStep, reports: Reports): Force | "yields
   if (hasStoredEnd(node)) closeForce(step)
   const anchored = [...reports].find(([id, { forced }]) => forced?.force.anchor === id)?.[1].forced
   if (!anchored) {
-    // An older member takes an abstainer for a node that obeys, and all members must decide alike.
-    const obeys = (id: NodeId) => ringVersion(node) < abstainsForAnchor || !reports.get(id)?.forced?.abstains
-    return abstainersIn(reports).some(obeys) ? "yields" : undefined
+    const abstainers = abstainersIn(node, reports)
+    const isOrphaned = [...reports].some(
+      ([id, { forced }]) => forced && !reports.has(forced.force.anchor) && !abstainers.includes(id),
+    )
+    return isOrphaned ? "yields" : undefined
   }
   const { force, age } = anchored
   if (node.forced?.force.id !== force.id) hold(step, force, instant(now - age))

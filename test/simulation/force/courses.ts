@@ -115,6 +115,8 @@ export const courses = {
   "[FQ14] another site does not keep a dead force alive"() {
     const cluster = forced(new ForcedCluster([1, 3], "self-lease", ownServices(["n2", "n3", "n4"])), 4, 2, 3)
     cluster.lose(4)
+    // The others cannot know the forced epochs (SPEC FQ11.2).
+    cluster.world.tolerate((rule) => rule === "I3")
     cluster.world.start(2, 3)
     need(cluster.runsWithin(40), "the majority runs nothing")
     return cluster
@@ -191,6 +193,60 @@ export const courses = {
     cluster.world.start(1, 2)
     cluster.run(20)
     need(cluster.force(3, 1, 2)?.message.includes("another ring key: n1, n2"), "not refused")
+    return cluster
+  },
+  "[FQ10] an anchor that returns without its record leaves the sets in doubt"() {
+    const cluster = forced(new ForcedCluster([5], "database"), 5, 1, 2, 3)
+    cluster.isolate(5)
+    cluster.run(5)
+    promoted(cluster, 5).lose(5)
+    cluster.world.loseDisk(5)
+    cluster.world.wipe(5, ledger)
+    cluster.world.heal()
+    cluster.world.start(1, 2, 5)
+    cluster.run(40)
+    need(cluster.owners.length === 0, "promoted without accept-loss")
+    need(cluster.status(4).services[0]?.forked_on === "n5", "the status does not name n5")
+    return cluster
+  },
+  "[FQ1] a witness that answers and grants nothing has no veto"() {
+    const cluster = new ForcedCluster([2])
+    const { witness } = cluster.world
+    const receive = witness.receive.bind(witness)
+    witness.receive = (summary, answer) => receive({ ...summary, claims: [] }, answer)
+    cluster.world.powerOff(1)
+    cluster.run(10)
+    need(cluster.force(2, 1)?.message.includes("stop the witness"), "the refusal names no way out")
+    cluster.run(25)
+    need(cluster.force(2, 1)?.kind === "done" && cluster.runsWithin(5), "still refused")
+    return cluster
+  },
+  "[FQ1] a witness whose vote the other node renews prevents a force"() {
+    const cluster = new ForcedCluster([2])
+    cluster.world.cut(1, 2)
+    cluster.run(60)
+    const [owner = 0] = cluster.owners
+    need(cluster.force(3 - owner, owner)?.message.startsWith("enough voters answer"), "not refused")
+    return cluster
+  },
+  "[FQ1] a quarantined witness is not believed to be old"() {
+    const cluster = new ForcedCluster([2])
+    cluster.world.witness.replace()
+    cluster.world.witness.relaysForce = false
+    cluster.world.powerOff(1)
+    cluster.run(20)
+    need(cluster.world.core(2).witness.quarantine !== undefined, "not quarantined")
+    return forced(cluster, 2, 1)
+  },
+  "[FQ1] the operator can vouch for a witness that seemed old"() {
+    const cluster = new ForcedCluster([2])
+    cluster.world.witness.relaysForce = false
+    cluster.world.powerOff(1)
+    cluster.run(20)
+    cluster.lose(1)
+    need(cluster.force(2, 1)?.message.includes("add @witness"), "not refused")
+    cluster.give(2, { kind: "quorum-force", off: [nodeId(1)], isWitnessOff: true })
+    need(cluster.runsWithin(5), "still refused")
     return cluster
   },
 } satisfies Record<string, () => ForcedCluster>

@@ -1,6 +1,8 @@
 /** The rules of a forced quorum, each removed from the source, with an emergency that needs it. */
+
 import { patch } from "../../support/removed-rules.ts"
 import type { Mutation } from "../mutations.ts"
+import type { Course } from "./courses.ts"
 import type { Emergency } from "./emergency.ts"
 
 function without(
@@ -17,16 +19,30 @@ function without(
   }
 }
 
+function missedIn(
+  name: string,
+  course: Course,
+  [file, find, replace]: readonly [string, string, string],
+): Mutation {
+  const patches = [patch(`node-agent/core/${file}`, find, replace)]
+  return { name, rule: course, patches, shown: { by: "course", course } }
+}
+
 const rules = "quorum/force-rules.ts"
 const notices = "force/notices.ts"
 const database = "loss-accepted"
 
 export const forceMutations: readonly Mutation[] = [
-  without("force-no-leap", "[FQ3] a force raises the epochs", [rules, "epochLeap = 1024", "epochLeap = 1"], {
-    shape: "pair",
-    reach: "all",
-    isBehind: true,
-  }),
+  without(
+    "force-no-leap",
+    "[FQ3] a force raises the epochs",
+    [rules, "? byClock : known + epochLeap", "? known + 1 : known + 1"],
+    {
+      shape: "pair",
+      reach: "all",
+      isBehind: true,
+    },
+  ),
   without(
     "force-leaks",
     "[FQ4] only notices pass until a named node yields",
@@ -93,4 +109,54 @@ export const forceMutations: readonly Mutation[] = [
     ["service/replicas/candidates.ts", "if (needsAcceptedLoss(node, situation))", "if (false)"],
     { shape: "pair", reach: "all", isBehind: true, database: "waits" },
   ),
+  missedIn("force-vouches-for-ever", "[FQ2] a node that has returned no longer counts as off", [
+    "quorum/force-rules.ts",
+    "force.off.includes(id) && ",
+    "",
+  ]),
+  missedIn("force-constant-leap", "[FQ3] a force is above one that its node has missed", [
+    "quorum/force-rules.ts",
+    "byClock > known &&",
+    "false &&",
+  ]),
+  missedIn("force-sets-trusted", "[FQ10] votes that end a second force do not replace the accepted loss", [
+    "force/notices.ts",
+    "lost, () => true",
+    "lost, () => false",
+  ]),
+  missedIn(
+    "force-writes-untold",
+    "[FQ10] an anchor that returns without its record leaves the sets in doubt",
+    ["force/notices.ts", "written.includes(set.service)", "false"],
+  ),
+  missedIn("force-outlives-its-end", "[FQ9] an anchor that has stored the end is not forced again", [
+    "recovery/forced.ts",
+    'outcome === "completed"',
+    "false",
+  ]),
+  missedIn("force-relayed-for-ever", "[FQ14] another site does not keep a dead force alive", [
+    "force/lost-anchor.ts",
+    "anchorSilenceMax = 20_000",
+    "anchorSilenceMax = 1e9",
+  ]),
+  missedIn("force-no-abstention", "[FQ14] survivors that lose the anchor abstain, also after a reboot", [
+    "recovery/install.ts",
+    "!abstainers.includes(id)",
+    'obeyed !== "yields"',
+  ]),
+  missedIn("force-ticket-retaken", "[FQ14] another site that loses the anchor leaves it the ticket", [
+    "quorum/force-rules.ts",
+    " || isTakenBy(node, awaitedForce(node), ticket)",
+    "",
+  ]),
+  missedIn("force-unannounced", "[FQ15] a force waits for the survivors to learn of it", [
+    "recovery/forced.ts",
+    "forced.uninformed.length > 0",
+    "false",
+  ]),
+  missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
+    "force/notices.ts",
+    "couldCompete(node, deaf)",
+    "false",
+  ]),
 ]

@@ -60,6 +60,7 @@ export class ForcedCluster {
       proof === "database" ? started(config, { ...options, sharesNetwork: true }) : new World(config, options)
     this.ids = config.nodes.map(({ id }) => id)
     if (proof !== "database") this.world.start()
+    this.world.ringKeys.copiesKeys = false
     // The absent voters still have an older in-sync set.
     this.world.tolerate((rule, what) => rule === "I6" && what.startsWith("set "))
     this.run(15)

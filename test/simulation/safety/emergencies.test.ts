@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import { playEmergency } from "../force/emergency.ts"
 import { forceMutations } from "../force/mutations.ts"
 
-test.each(forceMutations)(
+test.each(forceMutations.filter(({ shown }) => shown.by === "emergency"))(
   "[FQ3] [FQ4] [FQ6] [FQ10] nothing breaks in the emergency of $name",
   ({ shown }) => {
     expect(shown.by === "emergency" && playEmergency(shown.emergency)).toBeUndefined()

@@ -29,6 +29,8 @@ export class WorldRingKeys {
   readonly #added = new Set<NodeId>()
   readonly #prepared = new Set<NodeId>()
   #made = 0
+  /** Whether an operator copies the keys to a node that was left out, before it starts. */
+  copiesKeys = true
 
   constructor(
     around: Environment,
@@ -53,7 +55,7 @@ export class WorldRingKeys {
     const other = others.find(({ node }) => node !== undefined) ?? others[0]
     if (other === undefined) return
     const isLocked = sealing(host).some((key) => !accepting(other).includes(key))
-    if (!isNew && !(isLocked && this.#leftOut.has(host.id))) return
+    if (!isNew && !(this.copiesKeys && isLocked && this.#leftOut.has(host.id))) return
     host.ringKeys = other.ringKeys
     this.#leftOut.delete(host.id)
   }

@@ -55,6 +55,7 @@ export const slow: readonly string[] = [
   "simulation/faults/pointers",
   "simulation/force/aftermath",
   "simulation/force/force",
+  "simulation/force/troubles",
   "simulation/forecast/failing-disk",
   "simulation/forecast/promises",
   "simulation/forecast/voter-paths",

@@ -161,6 +161,7 @@ function markStatus(
   }
   // No figure is better than one that may be too low.
   if (mark === undefined || isSetInDoubt(node, service, record)) return {}
+  if (mark.lostAnchor !== undefined) return { forked_on: nameOf(node, mark.lostAnchor) }
   const [primary] = mark.nodes
   const isForked = isOfUndoneForce(mark, newestSet(node, service))
   return {

@@ -62,7 +62,7 @@ export const quorumProblems = {
     fix: ({ isHere, node }) =>
       isHere
         ? `Bring the missing voters back. Repair the network to ${node} before you power a node on.`
-        : `Repair the network to ${node}. The forced quorum ends when enough voters reach it.`,
+        : `Repair the network to ${node}. The forced quorum ends when enough voters reach it. If ${node} has failed, power it off and force quorum again.`,
     paging: pagesOneOf(
       ["quorum-forced"],
       (data, status) => ({ ...nodeTarget("quorum-forced", data, status), subject: status.node.site }),
