@@ -248,7 +248,7 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | u
   if (status.forced?.here === true && service.excluded?.some(({ code }) => code === "not-in-sync"))
     return remedy`Bring the other nodes back, or give up the writes that only they have: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
   if (service.forked_on !== undefined)
-    return remedy`${service.forked_on} took writes under a forced quorum that ended early. Choose whose data to keep: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
+    return remedy`${service.forked_on} may have taken writes under a forced quorum that ended early. Choose whose data to keep: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
   if (needs_decision === true)
     return remedy`Too many voters have lost their state to tell which node has all writes. ${decision(name)}`
   if (awaited_sites !== undefined) {

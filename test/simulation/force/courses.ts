@@ -195,15 +195,21 @@ export const courses = {
     need(cluster.force(3, 1, 2)?.message.includes("another ring key: n1, n2"), "not refused")
     return cluster
   },
-  "[FQ10] an anchor that returns without its record leaves the sets in doubt"() {
+  "[FQ10] an anchor that returns only for a moment leaves the sets in doubt"() {
     const cluster = forced(new ForcedCluster([5], "database"), 5, 1, 2, 3)
     cluster.isolate(5)
     cluster.run(5)
     promoted(cluster, 5).lose(5)
-    cluster.world.loseDisk(5)
-    cluster.world.wipe(5, ledger)
-    cluster.world.heal()
-    cluster.world.start(1, 2, 5)
+    const { world } = cluster
+    world.heal()
+    world.start(1, 2)
+    cluster.run(10)
+    world.start(5)
+    need(
+      world.runUntil(() => world.core(4).durable.state.openForce === undefined, 5_000),
+      "n4 still abstains",
+    )
+    world.powerOff(5)
     cluster.run(40)
     need(cluster.owners.length === 0, "promoted without accept-loss")
     need(cluster.status(4).services[0]?.forked_on === "n5", "the status does not name n5")

@@ -126,7 +126,7 @@ export const forceMutations: readonly Mutation[] = [
   ]),
   missedIn(
     "force-writes-untold",
-    "[FQ10] an anchor that returns without its record leaves the sets in doubt",
+    "[FQ10] an anchor that returns only for a moment leaves the sets in doubt",
     ["force/notices.ts", "written.includes(set.service)", "false"],
   ),
   missedIn("force-outlives-its-end", "[FQ9] an anchor that has stored the end is not forced again", [
@@ -145,9 +145,9 @@ export const forceMutations: readonly Mutation[] = [
     'obeyed !== "yields"',
   ]),
   missedIn("force-ticket-retaken", "[FQ14] another site that loses the anchor leaves it the ticket", [
-    "quorum/force-rules.ts",
-    " || isTakenBy(node, awaitedForce(node), ticket)",
-    "",
+    "step/force-changes.ts",
+    "config.tickets.some(",
+    "[].some(",
   ]),
   missedIn("force-unannounced", "[FQ15] a force waits for the survivors to learn of it", [
     "recovery/forced.ts",
