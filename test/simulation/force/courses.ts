@@ -145,6 +145,8 @@ export const courses = {
   "[FQ14] another site that loses the anchor leaves it the ticket"() {
     const cluster = forced(new ForcedCluster([2, 2]), 4, 1)
     cluster.isolate(4)
+    // The witness must not learn of the force from n3.
+    cluster.run(5)
     cluster.world.witnessUp = true
     cluster.run(70)
     return cluster
