@@ -172,7 +172,7 @@ export function playTroubledEmergency(emergency: TroubledEmergency): string | un
   return run.world.violations[0] ?? problem
 }
 
-export class TroubledRun extends ForcedCluster {
+class TroubledRun extends ForcedCluster {
   readonly #emergency: TroubledEmergency
   readonly #pick
   #anchor: number
