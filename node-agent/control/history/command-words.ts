@@ -24,7 +24,9 @@ export function commandWords(command: OperatorCommand, config: ClusterConfig): s
     case "cluster-end":
       return command.kind
     case "quorum-force":
-      return command.isTrial === true ? undefined : `${command.kind} ${command.off.map(nameOf).join(",")}`
+      return command.isTrial === true
+        ? undefined
+        : `${command.kind} ${command.off.map(nameOf).join(",")}${command.isWitnessOff ? ",@witness" : ""}`
     case "watchdog-test":
       return command.isTrial === true ? undefined : command.kind
     case "ticket-move":

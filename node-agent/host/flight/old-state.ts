@@ -122,6 +122,11 @@ const conversions: readonly Conversion[] = [
     path: "",
     convert: added({ runningSince: 0, actedAt: undefined, forceNewsAt: undefined, forced: undefined }),
   },
+  // Older versions never give up on the anchor of a force.
+  {
+    path: "forced",
+    convert: added({ uninformed: [], storedBy: 0, sign: { age: -1, at: Number.MAX_SAFE_INTEGER } }),
+  },
   { path: "witness", convert: added({ answersSince: 0, forcedBy: undefined }) },
   { path: "tickets.*", convert: added({ droppedAt: undefined, rest: undefined, nextRest: 0 }) },
   { path: "witness", convert: renamed({ stranger: "unknownWitness", strangerSince: "unknownSince" }) },
