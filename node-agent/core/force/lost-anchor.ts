@@ -12,6 +12,7 @@
  * by their own votes, because abstaining then prevents nothing.
  */
 
+import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { elapsed, type Instant, instant, type NodeId } from "../../../protocol/units.ts"
 import type { SiteMessage } from "../link/site-messages.ts"
 import { awaitedForce } from "../quorum/force-rules.ts"
@@ -74,11 +75,22 @@ export function sendOutcome(step: ServiceStep, to: NodeId, force: Force, past: P
   const isLoneAnchor = force.anchor === node.self.id && !hasQuorum(node, now)
   const written = node.config.services.flatMap((service) => {
     if (service.replicas !== true || past.outcome !== "lapsed") return []
-    const set = newestSet(node, service)
-    const isUnshared = isLoneAnchor && (set === undefined || isSetSince(set, force))
+    const set = knownSet(node, service)
+    const isUnshared = isLoneAnchor && (set === undefined || isSetOf(step.node, set, force))
     return isUnshared || (set !== undefined && isDoubted(node, set)) ? [service.name] : []
   })
   sendForceMessage(step, to, { kind: "force-over", ...past, written })
+}
+
+/** Each site counts its own quorum epochs, so only a set of the forced site can be compared. */
+export function isSetOf(node: ServiceState, set: InSyncSet, force: Force): boolean {
+  const [primary = force.anchor] = set.nodes
+  return siteOf(node, primary) === force.site && isSetSince(set, force)
+}
+
+/** Until its first membership, a node has its sets only in its record. */
+function knownSet(node: ServiceState, service: ServiceConfig): InSyncSet | undefined {
+  return newestSet(node, service) ?? node.durable.state.inSync?.find((set) => set.service === service.name)
 }
 
 function isDoubted({ highWater }: ServiceState, { service, history }: InSyncSet): boolean {
@@ -118,7 +130,7 @@ export function stopAbstaining(step: ServiceStep, { id, outcome }: PastForce): v
   persist(step, { openForce: undefined })
   // Votes are counted when a membership forms.
   if (force.site === step.node.self.site) enterGather(step, "force-ended", undefined)
-  else if (outcome === "lapsed") doubtSets(step, force.anchor, (set) => isSetSince(set, force))
+  else if (outcome === "lapsed") doubtSets(step, force.anchor, (set) => isSetOf(step.node, set, force))
 }
 
 /**
@@ -129,7 +141,7 @@ export function stopAbstaining(step: ServiceStep, { id, outcome }: PastForce): v
 export function doubtSets(step: ServiceStep, anchor: NodeId, isAffected: (set: InSyncSet) => boolean): void {
   const { node } = step
   for (const service of node.config.services) {
-    const set = newestSet(node, service)
+    const set = knownSet(node, service)
     if (set?.history === undefined || isDoubted(node, set) || !isAffected(set)) continue
     if (!service.nodes.some((id) => siteOf(node, id) === siteOf(node, anchor))) continue
     const mark = { ...set.floor, service: service.name, history: set.history + 1, nodes: [], time: node.wall }

@@ -35,7 +35,7 @@ import { enterGather } from "../ring/membership.ts"
 import { giveUp, isFollowed } from "../service/activations.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
 import { forgetHeld, hold, noteActing, updateHeld } from "../step/force-changes.ts"
-import { type Force, type HeldForce, isSetSince, type PastForce } from "../step/force-state.ts"
+import type { Force, HeldForce, PastForce } from "../step/force-state.ts"
 import { log, nameOf, persist } from "../step/step.ts"
 import { holderHeard } from "../ticket/reports/status.ts"
 import { boundTo, updateTicket } from "../ticket/site-vote.ts"
@@ -47,6 +47,7 @@ import {
   anchorSilenceMax,
   answerAbstainer,
   doubtSets,
+  isSetOf,
   knownOutcome,
   type Notice,
   noteSign,
@@ -270,7 +271,8 @@ export function onForceOver(
   if (outcome === "completed" || !isHere) {
     // A forced membership ends its force by an ordered message, so that all members do so at the same point.
     if (isForced(node)) return
-    if (outcome === "lapsed") doubtSets(step, forced.force.anchor, (set) => isSetSince(set, forced.force))
+    if (outcome === "lapsed")
+      doubtSets(step, forced.force.anchor, (set) => isSetOf(step.node, set, forced.force))
     dropForce(step, outcome)
     if (isHere) enterGather(step, "force-ended", undefined)
     return

@@ -257,6 +257,14 @@ export const courses = {
     need(cluster.runsWithin(5), "still refused")
     return cluster
   },
+  "[FQ10] a lapse without a promotion leaves no set in doubt"() {
+    const cluster = forced(new ForcedCluster([4], "database"), 4, 1, 2)
+    cluster.reboot(4)
+    cluster.run(5)
+    cluster.world.start(1, 2)
+    need(cluster.runsWithin(40), "the database waits")
+    return cluster
+  },
 } satisfies Record<string, () => ForcedCluster>
 
 export type Course = keyof typeof courses
