@@ -52,9 +52,9 @@ export async function servingSockets(
   for (const part of [service, ...companions]) held.push(...(await table.heldBy(part)))
   const ports = declaredPorts(service)
   const declared = table.all.filter((listener) => ports.some((port) => isSamePort(port, listener)))
-  // Beside fixed ports, an ephemeral one is probably drawn again at each start.
+  // Beside fixed ports, or without a virtual IP, an ephemeral one is probably drawn again at each start.
   const fixed = [...declared, ...held.filter((listener) => !isEphemeral(listener))]
-  return socketsIn(fixed.length > 0 ? fixed : held)
+  return socketsIn(fixed.length > 0 || virtualIpsOf(service, kinds).length === 0 ? fixed : held)
 }
 
 /** The doors that the input chains decide about. */

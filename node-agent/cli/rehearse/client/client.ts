@@ -140,6 +140,8 @@ export class Client {
 
   async #awaitService(home: Sighting, owner: NodeConfig, isCurrent: () => boolean): Promise<void> {
     const began = performance.now()
+    // Lets `see` take the status in which the switchover was found.
+    await sleep(0)
     this.#expected ??= expectedSockets(home, await this.#inspect(home.owner))
     let now: Sighting | undefined
     /** How long after its start the service was ready for all clients, at most. */

@@ -129,8 +129,9 @@ function isComparable(home: Sighting, { prober, owner, local }: Sighting, addres
 function faultInside(home: Sighting, now: Sighting, door: Door, answers: boolean): Remark | undefined {
   const { inside } = now
   if (inside === undefined || !now.local.includes(door.address)) return undefined
-  // Agents on one machine cannot use the same ports.
-  if (inside.network === home.inside?.network && now.owner.id !== home.owner.id) return undefined
+  // Agents on one machine see each other's listeners, and cannot be each other's clients.
+  if (inside.network === home.inside?.network && (now.owner.id !== home.owner.id || now.prober === undefined))
+    return undefined
   const closed = home.inside?.doors && ruleFor(now, door)?.closed
   if (closed !== undefined)
     return { kind: "closed", text: answers ? `${closed}, except from the cluster's nodes` : closed }
