@@ -362,7 +362,7 @@ export class Control {
 
   /** These parts also do their periodic work when they see a status. */
   #showEverySecond(status: StatusReport["status"]): void {
-    this.#api.receivers?.exchange.see(status.peers)
+    this.#api.receivers?.see(status)
     this.#services.see(status)
     this.#shutdownOrder.see(status)
     this.#pages?.see(status, this.#problems.direct)
@@ -433,6 +433,7 @@ export class Control {
         return void this.#fences.fence(effect.operation, effect.node)
       case "post-summary": {
         const { config } = this.#active.current
+        this.#problems.paged = this.#pages?.report
         const summary = this.#problems.attachTo(postOf(effect.summary, config, this.#api, wallNow()))
         return void this.#witness.post({ ...effect, summary })
       }

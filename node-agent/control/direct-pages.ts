@@ -10,12 +10,15 @@ import { randomInt } from "node:crypto"
 import { lookup as systemLookup } from "node:dns"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { after, elapsed, millis, type WallTime, wallTime } from "../../protocol/units.ts"
+import type { PageReport } from "../../protocol/witness/reported-pages.ts"
 import { HttpClient, type Lookup } from "../host/http/http-post.ts"
 import { monotonicNow, wallNow } from "../host/kernel/clock.ts"
+import { referenceOf } from "../paging/conversations.ts"
 import type { DirectProblems } from "../paging/listing.ts"
 import { observationOf } from "../paging/observation.ts"
 import {
   type AlertFile,
+  addressed,
   classify,
   type HttpAnswer,
   type HttpRequest,
@@ -37,12 +40,13 @@ import {
   observe,
   type Pager,
   type Result,
-  referenceOf,
   type Setting,
   settled,
   takeDue,
   withReceivers,
 } from "../paging/pager.ts"
+import { merged, type SharedPage } from "../paging/shared/pages.ts"
+import { type Destinations, destinationsOf, pageReportOf, share } from "../paging/shared/sharing.ts"
 import type { FailingReceiver } from "../status/report/answer.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 import type { Log } from "./log-writer.ts"
@@ -76,6 +80,9 @@ type Due = ReturnType<typeof takeDue>["due"][number]
 
 export class DirectPages {
   readonly rules: NodeRules
+  /** Called when `shared` may have changed. */
+  onShared: () => void = () => undefined
+  #destinations: Destinations = new Map()
   readonly #deliveries = new LastDeliveries()
   readonly #options: DirectPagesOptions
   readonly #http = new HttpClient({ lookup: checkedLookup })
@@ -116,6 +123,19 @@ export class DirectPages {
     if (this.#file === undefined) return
     this.#observation = observationOf(status, this.#config, problems)
     this.#update()
+  }
+
+  get shared(): readonly SharedPage[] {
+    return this.#pager.pages
+  }
+
+  /** Takes the pages of another member. */
+  merge(pages: readonly SharedPage[]): void {
+    this.#pager = { ...this.#pager, pages: merged(this.#pager.pages, pages) }
+  }
+
+  get report(): PageReport | undefined {
+    return this.#file && pageReportOf(this.#pager, this.#destinations, this.#now())
   }
 
   get failing(): readonly FailingReceiver[] {
@@ -170,9 +190,10 @@ export class DirectPages {
     const now = this.#now()
     const setting = { rules, cluster: this.#options.config.name }
     const pager = observe(this.#pager, this.#observation, setting, now)
-    const next = takeDue(pager, receivers, setting, now)
+    const next = takeDue(share(pager, this.#observation, this.#destinations, now), receivers, setting, now)
     this.#pager = next.pager
     void this.#stored?.keep(next.pager)
+    this.onShared()
     if (pager.mode !== before) this.#options.log("warn", "direct-paging", { mode: pager.mode })
     for (const due of next.due) void this.#send(due, setting)
     clearTimeout(this.#timer)
@@ -186,7 +207,7 @@ export class DirectPages {
     const { notification, rendering } = queued
     const reference = referenceOf(this.#pager, notification)
     const startedAt = this.#now()
-    const { outcome, status } = await this.#attempt(notification, receiver, {
+    const { outcome, status } = await this.#attempt(addressed(notification), receiver, {
       now: startedAt,
       reference,
       rendering,
@@ -252,6 +273,7 @@ export class DirectPages {
     const setting = { rules: file.rules, cluster: this.#options.config.name }
     this.#pager = withReceivers(this.#pager, previous, file.receivers, { setting, now: this.#now() })
     this.#file = file
+    this.#destinations = destinationsOf(setting.cluster, file.receivers)
   }
 
   #now(): WallTime {

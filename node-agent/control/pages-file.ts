@@ -1,4 +1,4 @@
-/** Reads and writes `pages.json`. A node that has sent no page never writes it. */
+/** Reads and writes `pages.json`. A node whose site has sent no page never writes it. */
 import { join } from "node:path"
 import { replaceFile } from "../host/files/replace.ts"
 import { readOptional } from "../host/kernel/optional-files.ts"

@@ -65,7 +65,7 @@ export function watchProblems(
     const ofOwn = problem.kind === "link-down" ? [problem.node] : []
     const senders = problem.isOwn ? ofOwn : [previous, problem.node, witness.reporter]
     const sender = senders.find((name) => name !== undefined && members.includes(name)) ?? self.name
-    // A member that has sent the page resolves it after its return, so no other repeats it meanwhile.
+    // By then the page is shared, and the other members finish it if its sender is lost (SPEC A31).
     const first = previous !== undefined && now - since >= sentWithinMs ? previous : sender
     const pagedBy = unable.includes(first)
       ? (members[(members.indexOf(first) + 1) % members.length] ?? first)

@@ -1,12 +1,13 @@
 /**
  * When a whole site loses the witness, each member has an incident about that, and one page is enough
  * (SPEC A25). Pure. The other members only wait longer, because the first may have no working receiver.
+ * They then find its page, and send theirs only to receivers that lack it (SPEC A31).
  */
 import { millis } from "../../protocol/units.ts"
 import type { AlertRules } from "../../worker/portable/alerts/rules/rules.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 
-const secondPageAfterMs = millis(600_000)
+const secondPageAfterMs = millis(40_000)
 
 /** The ring's representative pages first. The coordinator would not do: a failed uplink changes it. */
 export function leavesWitnessToPeer({ node, ring, witness }: NodeStatus): boolean {

@@ -26,6 +26,7 @@ export function observationOf(
   return {
     witness: witnessOf(status),
     isWitnessUntried: status.witness.state === "unknown",
+    ring: { self: self.name, members: status.ring?.members ?? [self.name] },
     hasVoice: rights.voice.held,
     leavesWitnessToPeer: leavesWitnessToPeer(status),
     recoveries: recoveriesIn(status).map((event) => placed(event, places, site)),

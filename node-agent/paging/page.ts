@@ -26,6 +26,7 @@ export interface AlertFile {
   readonly warnings: readonly string[]
 }
 
+export { addressed } from "../../worker/portable/alerts/outbox/other-senders.ts"
 export { destinationOf } from "../../worker/portable/alerts/receivers/receiver.ts"
 export { testNotifications } from "../../worker/portable/alerts/receivers/test-notifications.ts"
 export { addReceiver } from "../../worker/portable/alerts/rules/addition.ts"

@@ -48,8 +48,11 @@ import {
   noAlerts,
   reroute,
 } from "../../worker/portable/alerts/router.ts"
+import { isOwnEnd, isRelayed, referenced, remembered, withDelivery, without } from "./conversations.ts"
 import { type DirectListing, evidenceOf } from "./listing.ts"
 import { withLaterWitnessPage } from "./lost-witness.ts"
+import type { SharedPage } from "./shared/pages.ts"
+import type { PageWatch } from "./shared/stand-in.ts"
 
 export interface Pager {
   readonly mode: "reachable" | "waiting" | "paging"
@@ -67,6 +70,12 @@ export interface Pager {
   readonly announced: ReadonlyMap<string, Notification>
   /** Old settings that still have resolutions to deliver. */
   readonly former: readonly Receiver[]
+  /** The direct pages of the whole site, and by id what this node has seen of them (`shared/`). */
+  readonly pages: readonly SharedPage[]
+  readonly watches: ReadonlyMap<string, PageWatch>
+  /** When the witness was last unreachable, or else when the pager started. */
+  readonly awayAt: WallTime
+  readonly startedAt: WallTime
 }
 
 interface PendingEvent {
@@ -88,6 +97,7 @@ export interface Observation {
   /** Events of any member that the witness has not stored, however old they are (SPEC A21). */
   readonly unstored?: readonly PlacedEvent[]
   readonly listed?: DirectListing
+  readonly ring?: { readonly self: string; readonly members: readonly string[] }
   /** Another member pages that the witness is unreachable. */
   readonly leavesWitnessToPeer?: boolean
 }
@@ -118,6 +128,10 @@ export const idlePager: Pager = {
   references: new Map(),
   announced: new Map(),
   former: [],
+  pages: [],
+  watches: new Map(),
+  awayAt: longAgo,
+  startedAt: longAgo,
 }
 
 /** The rules of this node, and the cluster's name. */
@@ -137,6 +151,8 @@ export function observe(
     ...(leaves ? handedOver(before, cluster) : before),
     mode,
     awaySince,
+    awayAt: before.isNew || before.mode !== "reachable" ? now : before.awayAt,
+    startedAt: before.isNew ? now : before.startedAt,
     isNew: false,
     seen: withSeen(before, observation, now),
   }
@@ -279,32 +295,35 @@ export function settled(
   const { now } = made
   if (outcome === undefined) {
     const { outbox } = drop(before.outbox, attempt, "the service does not support it")
-    return { pager: { ...before, outbox }, ending: "not-told" }
+    const rest = { ...before, outbox }
+    return {
+      pager: notification.action === "resolve" ? withDelivery(rest, notification, now) : rest,
+      ending: "not-told",
+    }
   }
   const after = settle(before.outbox, attempt, traitsOf(attempt.receiver), { ...made, outcome })
   const pager = changed(referenced(before, notification, outcome), after, setting, now)
-  if (outcome.kind === "delivered") return { pager: remembered(pager, notification), ending: "told" }
+  if (outcome.kind === "delivered")
+    return { pager: remembered(withDelivery(pager, notification, now), notification), ending: "told" }
   if (!pager.outbox.pending.has(id)) return { pager, ending: "given-up" }
   if (pager.mode !== "reachable" || isOwnEnd(pager, notification)) return { pager, ending: "again" }
   // The witness came back meanwhile, so the notification is left to it.
   return { pager: { ...pager, outbox: without(pager.outbox, [id]) }, ending: "not-told" }
 }
 
-/** The receiving service's id for the conversation, which later notifications refer to. */
-export function referenceOf(pager: Pager, notification: Notification): string | undefined {
-  return pager.references.get(conversationOf(notification))
-}
-
 function sendContext(
-  { mode, alerts, former }: Pager,
+  { mode, alerts, former, announced }: Pager,
   receivers: readonly Receiver[],
   cluster: string,
   now: WallTime,
 ): SendContext {
+  const relayed = [...announced.values()].filter(isRelayed).map(conversationOf)
   return {
     receivers: new Map([...receivers, ...former].map((receiver) => [receiver.name, traitsOf(receiver)])),
     // The witness sends reminders itself.
-    open: mode === "paging" ? openConversations(alerts.groups.values(), cluster) : new Set(),
+    open: new Set(
+      mode === "paging" ? [...openConversations(alerts.groups.values(), cluster), ...relayed] : [],
+    ),
     // A node has no connection limit, and each receiver gets one attempt at a time.
     connections: Number.POSITIVE_INFINITY,
     connectionsForFailing: Number.POSITIVE_INFINITY,
@@ -334,10 +353,6 @@ function withAlerts(
   })
   const surplus = [...outbox.pending.keys()].slice(0, -pendingMax)
   return { ...pager, alerts, outbox: surplus.length === 0 ? outbox : without(outbox, surplus) }
-}
-
-function without(outbox: Outbox, ids: readonly string[]): Outbox {
-  return { ...outbox, pending: new Map([...outbox.pending].filter(([id]) => !ids.includes(id))) }
 }
 
 function taken(seen: Pager["seen"], events: readonly PlacedEvent[]): Pager["seen"] {
@@ -421,31 +436,4 @@ function handedOver(pager: Pager, cluster: string): Pager {
     reminders: new Map(),
   }
   return { ...pager, alerts: { incidents, groups: new Map(kept) }, outbox }
-}
-
-/**
- * Whether a notification ends an incident that was announced here. The witness cannot end it, because it may
- * use another group and key. Nor can it finish a mail that only some recipients got from here.
- */
-function isOwnEnd({ announced }: Pager, notification: Notification): boolean {
-  if (notification.copy !== undefined) return true
-  return notification.action === "resolve" && announced.has(conversationOf(notification))
-}
-
-function remembered(pager: Pager, notification: Notification): Pager {
-  if (notification.copy !== undefined) return pager
-  const key = conversationOf(notification)
-  if (notification.action !== "resolve")
-    return { ...pager, announced: new Map(pager.announced).set(key, notification) }
-  const announced = new Map([...pager.announced].filter(([each]) => each !== key))
-  const references = new Map([...pager.references].filter(([each]) => each !== key))
-  return { ...pager, announced, references }
-}
-
-function referenced(pager: Pager, notification: Notification, outcome: Outcome): Pager {
-  if (!("reference" in outcome) || outcome.reference === undefined) return pager
-  const references = new Map(pager.references)
-  if (outcome.reference === null) references.delete(conversationOf(notification))
-  else references.set(conversationOf(notification), outcome.reference)
-  return { ...pager, references }
 }

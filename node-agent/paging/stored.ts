@@ -1,7 +1,8 @@
 /**
- * The pages that a node has sent and not resolved yet, as they are kept in `pages.json` (SPEC A14.5). Only
- * their sender can resolve them, so it must still know them after a power cut. Pure.
+ * The pages that a node has sent and not resolved yet, as they are kept in `pages.json` (SPEC A14.5).
+ * The file also has the pages of the other members, so that all are resolved after a power cut. Pure.
  */
+
 import * as v from "valibot"
 import { parseJsonAs } from "../../protocol/json.ts"
 import type { Group } from "../../worker/portable/alerts/groups.ts"
@@ -9,6 +10,7 @@ import type { Incident } from "../../worker/portable/alerts/incident.ts"
 import type { Notification } from "../../worker/portable/alerts/notification.ts"
 import { conversationOf, type QueuedNotification } from "../../worker/portable/alerts/outbox/state.ts"
 import { idlePager, type Pager } from "./pager.ts"
+import { sharedPageSchema } from "./shared/pages.ts"
 
 /** Only the agent writes the file, and always as a whole, so one field of each entry is checked. */
 const mapOf = <Value>(field: keyof Value & string) =>
@@ -23,11 +25,15 @@ const fileSchema = v.object({
   groups: mapOf<Group>("members"),
   announced: mapOf<Notification>("incidents"),
   resolutions: mapOf<QueuedNotification>("notification"),
+  pages: v.optional(v.array(sharedPageSchema), []),
   references: v.array(v.tuple([v.string(), v.string()])),
 })
 
 /** What has not been delivered is left out, because the status raises it again if it lasts. */
-export function storedPages({ alerts, announced, references, outbox }: Pager, cluster: string): string {
+export function storedPages(
+  { alerts, announced, references, outbox, pages }: Pager,
+  cluster: string,
+): string {
   const groups = [...alerts.groups].filter(([, { receiver, lead }]) =>
     announced.has(`${receiver} ${cluster}:${lead}`),
   )
@@ -41,14 +47,21 @@ export function storedPages({ alerts, announced, references, outbox }: Pager, cl
       (notification.action === "resolve" && announced.has(conversationOf(notification))),
   )
   const conversations = { announced: [...announced], references: [...references] }
-  return `${JSON.stringify({ version: 1, incidents, groups, resolutions, ...conversations })}\n`
+  return `${JSON.stringify({ version: 1, incidents, groups, resolutions, pages, ...conversations })}\n`
 }
 
 /** Undefined if the text is not such a file. */
 export function restoredPager(text: string): Pager | undefined {
   const file = parseJsonAs(fileSchema, text)
   if (file === undefined) return undefined
-  const { incidents, groups, announced, resolutions: pending, references } = file
+  const { incidents, groups, announced, resolutions: pending, references, pages } = file
   const outbox = { ...idlePager.outbox, pending }
-  return { ...idlePager, alerts: { incidents, groups }, announced, references: new Map(references), outbox }
+  return {
+    ...idlePager,
+    alerts: { incidents, groups },
+    announced,
+    references: new Map(references),
+    outbox,
+    pages,
+  }
 }

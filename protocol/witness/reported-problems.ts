@@ -2,10 +2,12 @@
  * The problems that a node's status shows, as they travel with each post (SPEC A23). The alert router makes
  * its incidents agree with them. They decide no vote, so the witness ignores a report that it cannot read.
  */
+
 import * as v from "valibot"
 import { listOf } from "../list.ts"
 import { oneLine } from "../printable.ts"
 import { lineCharactersMax } from "./reported-overview.ts"
+import { pageReportSchema } from "./reported-pages.ts"
 
 /** More than a site has nodes or services, so that one fault of all of them fits. */
 export const problemsMax = 64
@@ -38,6 +40,8 @@ export const problemReportSchema = v.object({
   outages: listOf(v.object({ kind: line, subject: line }), problemsMax),
   /** Where the services run, for example `web now runs on a2.` */
   impact: line,
+  /** Missing if the node has no receivers. */
+  direct: v.optional(pageReportSchema),
 })
 
 export type ReportedProblem = v.InferOutput<typeof problemSchema>
@@ -49,6 +53,6 @@ export function problemKey({ kind = "", subject }: Pick<ReportedProblem, "kind" 
 }
 
 /** The part of a report that no other member can give. */
-export function ownPart({ open, complete }: ProblemReport): ProblemReport {
-  return { open: open.filter(({ own }) => own), complete, outages: [], impact: "" }
+export function ownPart({ open, complete, direct }: ProblemReport): ProblemReport {
+  return { open: open.filter(({ own }) => own), complete, outages: [], impact: "", ...(direct && { direct }) }
 }

@@ -14,6 +14,7 @@ import { type AgentSetting, PagingAgent } from "../simulation/paging/agent.ts"
 import { describePage, SimulatedReceiver } from "../simulation/paging/receiver.ts"
 import { PagingWitness } from "../simulation/paging/witness.ts"
 import { PagesOracle } from "../simulation/world/oracle/pages.ts"
+import { SendersOracle } from "../simulation/world/oracle/senders.ts"
 import { answerAt } from "../simulation/world/status.ts"
 import { World, type WorldOptions } from "../simulation/world/world.ts"
 
@@ -22,6 +23,10 @@ export interface WitnessedOptions extends WorldOptions {
   readonly pagesDirectly?: boolean
   /** False: the agents report events only, as before 0.5.0. */
   readonly hasReports?: boolean
+  /** False: no node tells another one or the witness what it has paged. */
+  readonly sharesPages?: boolean
+  /** Adds the oracle of A31 and A32. It takes a problem that returns before its resolution for a duplicate. */
+  readonly judgesSenders?: boolean
 }
 
 const groupWaitMs = 10_000
@@ -42,12 +47,16 @@ export class WitnessedWorld {
   /** By node: faults that its control process adds to the status. */
   readonly hostFaults = new Map<number, Partial<StatusAnswer>>()
   readonly #agents = new Map<Host, PagingAgent>()
+  readonly #senders: SendersOracle | undefined
   readonly #setting: AgentSetting
   /** The wall time at the world's beginning, plus the time that passed for the alerts only. */
   #ahead: number
   #seconds = 0
 
-  constructor(config: ClusterConfig, { pagesDirectly, hasReports = true, ...options }: WitnessedOptions) {
+  constructor(
+    config: ClusterConfig,
+    { pagesDirectly, hasReports = true, sharesPages = true, ...options }: WitnessedOptions,
+  ) {
     const world = new World(config, options)
     const { witness, uplink, hosts } = world
     const random = createRandom(Math.imul(options.seed ?? 1, 0x2c1b3c6d))
@@ -59,6 +68,8 @@ export class WitnessedWorld {
       ...answerAt(world, id),
       ...this.hostFaults.get(id),
     }))
+    if (options.judgesSenders)
+      this.#senders = new SendersOracle(world, this.receiver, (from, to) => this.#canAsk(from, to))
     const suspects = new Set<string>()
     const lost = new Map<string, boolean>()
     const isLost: AgentSetting["isLost"] = ({ id, kind, subject }) => {
@@ -72,6 +83,8 @@ export class WitnessedWorld {
       world,
       hostFaults: this.hostFaults,
       hasReports,
+      sharesPages,
+      peerOf: (from, to) => (this.#canAsk(from, to) ? this.#agentOf(world.host(to)) : undefined),
       isLost,
       receiver: pagesDirectly ? this.receiver : undefined,
     }
@@ -81,6 +94,7 @@ export class WitnessedWorld {
     const answer = witness.receive.bind(witness)
     witness.receive = (summary, ...rest) => {
       this.witness.receive(summary, this.now)
+      this.#senders?.notePost(summary.node)
       answer(summary, ...rest)
     }
   }
@@ -104,7 +118,7 @@ export class WitnessedWorld {
   }
 
   get violations(): readonly string[] {
-    return [...this.world.violations, ...this.oracle.violations]
+    return [...this.world.violations, ...this.oracle.violations, ...(this.#senders?.violations ?? [])]
   }
 
   run(seconds: number, each: () => void = () => undefined): void {
@@ -113,6 +127,7 @@ export class WitnessedWorld {
       for (const agent of this.#running) agent.tick()
       if (this.#hasWitness) this.witness.checkSilence(this.now)
       this.#page()
+      this.#senders?.look()
       this.#seconds += 1
       if (this.#seconds % judgedEvery === 0) this.#judge()
       each()
@@ -146,12 +161,20 @@ export class WitnessedWorld {
   }
 
   #judge(): void {
-    const nodesCanPage = this.#setting.receiver !== undefined && this.#running.length > 0
+    const nodesCanPage =
+      this.#setting.receiver !== undefined && this.#running.length > 0 && this.#haveAllASender
     this.oracle.look({
       canPage: this.#hasWitness || nodesCanPage,
       isSilent: !nodesCanPage && this.#running.every(({ isCutOff }) => isCutOff),
       silentMs: this.witness.configuration.dead_man_ms + groupWaitMs,
     })
+  }
+
+  /** Whether each node that cannot reach the receiver has a neighbour that can. */
+  get #haveAllASender(): boolean {
+    const running = [...this.world.hosts.values()].flatMap(({ id, node }) => (node ? [id] : []))
+    const able = running.filter((id) => !this.receiver.blocked.has(`node ${id}`))
+    return running.every((id) => able.some((other) => other === id || this.#canAsk(id, other)))
   }
 
   #page(): void {
@@ -168,6 +191,14 @@ export class WitnessedWorld {
     return hosts
       .filter(({ node, control, suspendedAt }) => node && control && suspendedAt === undefined)
       .map((host) => this.#agentOf(host))
+  }
+
+  #canAsk(from: number, to: number): boolean {
+    const hosts = [from, to].map((id) => this.world.host(id))
+    return hosts.every(
+      ({ node, control, frozen }) =>
+        control && !frozen && hosts.every(({ id }) => node?.view?.members.includes(id)),
+    )
   }
 
   #agentOf(host: Host): PagingAgent {

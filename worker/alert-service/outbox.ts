@@ -11,6 +11,7 @@
  * A hanging receiver does not delay the others (SPEC A8): no other work waits for its response, and one of
  * the platform's connections is reserved for receivers whose latest attempt succeeded.
  */
+
 import { earliest, type WallTime, wallTime } from "../../protocol/units.ts"
 import { readClock } from "../common/clock.ts"
 import { timeoutOf } from "../portable/alerts/delivery.ts"
@@ -18,8 +19,10 @@ import type { Group } from "../portable/alerts/groups.ts"
 import type { PlacedEvent } from "../portable/alerts/incident.ts"
 import { sendMail } from "../portable/alerts/mail/send.ts"
 import type { Notification, Outcome, RequestContext } from "../portable/alerts/notification.ts"
+import { afterNodes } from "../portable/alerts/outbox/after-nodes.ts"
 import { failureOf, replaceReceivers, tested } from "../portable/alerts/outbox/failures.ts"
 import { closeAt, isInUse } from "../portable/alerts/outbox/former.ts"
+import { addressed } from "../portable/alerts/outbox/other-senders.ts"
 import {
   type Attempt,
   begin,
@@ -39,6 +42,7 @@ import {
   openConversations,
   type QueuedNotification,
 } from "../portable/alerts/outbox/state.ts"
+import type { ProblemList } from "../portable/alerts/problems.ts"
 import { restoredLimit } from "../portable/alerts/rate-limit.ts"
 import type { Traits } from "../portable/alerts/receivers/kind.ts"
 import {
@@ -58,6 +62,8 @@ export interface OutboxDependencies {
   /** The receivers with their secrets, decrypted when needed. */
   readonly receivers: () => Promise<readonly Receiver[]>
   readonly groups: () => readonly Group[]
+  /** The latest reports of the nodes, which say what they have paged. */
+  readonly lists: () => readonly ProblemList[]
   readonly policy: () => TargetPolicy
   /** Runs `work` in one transaction, and stores the events that it returns. */
   readonly commit: (now: WallTime, work: () => readonly PlacedEvent[]) => void
@@ -254,15 +260,23 @@ export class StoredOutbox {
     const receivers = await this.#dependencies.receivers()
     const receiver = receivers.find(({ name }) => name === notification.receiver)
     if (receiver === undefined) return this.#drop(due, "the receiver was removed")
+    const decision = afterNodes(this.#outbox, due, {
+      receiver,
+      lists: this.#dependencies.lists(),
+      previous: this.#tables.lastDelivered(receiver.name, notification.dedupKey)?.notification,
+      now: readClock(),
+    })
+    if (decision.kind === "skip") return this.#commit(decision.change, readClock())
     const reference = due.isReminder
       ? undefined
       : this.#tables.reference(receiver.name, notification.dedupKey)
     const context = { reference, rendering, behind: due.behind }
-    const { outcome, ...made } = await this.#attempt(notification, receiver, context)
+    const outgoing = addressed(decision.attempt.queued.notification)
+    const { outcome, ...made } = await this.#attempt(outgoing, receiver, context)
     if (outcome === undefined) return this.#drop(due, skipReasonOf(receiver, notification.action))
     const now = readClock()
     const result = { ...made, outcome, now, chance: chance() }
-    this.#commit(settle(this.#outbox, due, traitsOf(receiver), result), now)
+    this.#commit(settle(this.#outbox, decision.attempt, traitsOf(receiver), result), now)
   }
 
   #drop(due: Attempt, reason: string): void {

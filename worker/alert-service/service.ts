@@ -3,6 +3,7 @@
  * heartbeat shows an external monitoring service that the witness works. This class also handles operator
  * commands. Each command stores its changes atomically.
  */
+
 import { never } from "../../protocol/assert.ts"
 import { earliest, type WallTime, wallTime } from "../../protocol/units.ts"
 import { readClock } from "../common/clock.ts"
@@ -17,6 +18,7 @@ import {
 } from "../common/page.ts"
 import { type Incident, isFiring, type PlacedEvent } from "../portable/alerts/incident.ts"
 import type { QueuedNotification } from "../portable/alerts/outbox/state.ts"
+import type { ProblemList } from "../portable/alerts/problems.ts"
 import { describeReceiver } from "../portable/alerts/receivers/receiver.ts"
 import { testNotifications } from "../portable/alerts/receivers/test-notifications.ts"
 import { adviceOnMatchers, type KnownNames } from "../portable/alerts/rules/advice.ts"
@@ -37,6 +39,8 @@ import { AlertTables } from "./tables.ts"
 
 export interface ServiceDependencies {
   readonly cluster: () => string
+  /** The latest reports of the nodes, which say what they have paged. */
+  readonly lists: () => readonly ProblemList[]
   /** The names in the cluster's configuration, used to warn about unknown names. */
   readonly names: () => KnownNames | undefined
   readonly environment: Environment
@@ -86,6 +90,7 @@ export class AlertService {
         return [...receivers, ...former]
       },
       groups: () => this.incidents.groups,
+      lists: dependencies.lists,
       policy,
       commit,
       changed,

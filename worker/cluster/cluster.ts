@@ -110,6 +110,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
         const { known } = this.#store
         return known && namesIn(known.cluster, known.configuration)
       },
+      lists: () => this.#store.known?.record.watch.problems ?? [],
       environment: env,
       events: this.tables,
       commit: (now, work) => this.#store.commitAlerts(now, work),

@@ -5,9 +5,11 @@ import { reasonOf } from "../../../protocol/result.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import { addReceiver, noRules } from "../../paging/page.ts"
 import type { FileFault, StatusAnswer } from "../../status/report/answer.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import type { DirectPages } from "../direct-pages.ts"
 import { faultOf } from "../start-files.ts"
 import { type ExchangeOptions, ReceiverExchange } from "./exchange.ts"
+import { PageExchange } from "./page-exchange.ts"
 import type {
   ChangeAnswer,
   ListAnswer,
@@ -28,6 +30,7 @@ export class NodeReceivers {
   readonly #store: ReceiverStore
   readonly exchange: ReceiverExchange
   readonly senders: Senders
+  readonly #pageExchange: PageExchange
   readonly #node: string
   readonly #pages: DirectPages
   readonly #tests = new Map<string, Promise<readonly TestAttempt[]>>()
@@ -38,6 +41,19 @@ export class NodeReceivers {
     this.#store = options.store
     this.senders = new Senders(options)
     this.exchange = new ReceiverExchange(options)
+    this.#pageExchange = new PageExchange({
+      pages: () => pages.shared,
+      merge: (offered) => pages.merge(offered),
+      ask: (to, question, done) =>
+        void options.ask(to, JSON.stringify(question)).then(done, () => done(undefined)),
+    })
+    pages.onShared = () => this.#pageExchange.spread()
+  }
+
+  /** To be called about once a second. */
+  see(status: NodeStatus): void {
+    this.exchange.see(status.peers)
+    this.#pageExchange.see(status)
   }
 
   get fileFaults(): readonly FileFault[] {
@@ -64,6 +80,8 @@ export class NodeReceivers {
       switch (request.kind) {
         case "receivers-copy":
           return this.exchange.answer(request.from, request)
+        case "pages":
+          return this.#pageExchange.answer(request.from, request)
         case "receivers-list":
           return this.#list()
         case "receivers-test":

@@ -8,6 +8,8 @@ export const receiverQuestions = [
   v.object({ kind: v.literal("receivers-list") }),
   // Starts a test. The caller repeats the question with the same `id` until the answer has `attempts`.
   v.object({ kind: v.literal("receivers-test"), name: v.string(), id: v.string() }),
+  // Offers the digest of the asking node's pages, and fetches the other's unless it has them (SPEC A31).
+  v.object({ kind: v.literal("pages"), digest: v.string(), fetched: v.string() }),
 ] as const
 export type ReceiverQuestion = v.InferOutput<(typeof receiverQuestions)[number]>
 

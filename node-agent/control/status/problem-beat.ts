@@ -19,6 +19,7 @@ export function updateProblems(
   const others = pages?.isPaging ? problems.senders.filter((name) => name !== report.status.node.name) : []
   void receivers?.senders.check(others, now)
   problems.unableSenders = [...(receivers?.senders.unable ?? [])]
+  problems.paged = pages?.report
   try {
     return problems.tick(() => api.answerTo(report), config, now, wallNow())
   } catch (cause) {

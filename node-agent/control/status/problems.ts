@@ -5,6 +5,7 @@
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { NodeId, WallTime } from "../../../protocol/units.ts"
+import { type PageReport, pageFacts } from "../../../protocol/witness/reported-pages.ts"
 import {
   ownPart,
   type ProblemReport,
@@ -47,6 +48,9 @@ export class ProblemReporter {
   /** What the node's own pager needs. Undefined until a status has been judged. */
   direct: DirectProblems | undefined
 
+  /** What the site has paged directly. */
+  paged: PageReport | undefined
+
   /** The members that have no receiver that works. */
   unableSenders: readonly string[] = []
 
@@ -60,7 +64,13 @@ export class ProblemReporter {
     this.#moves = followMoves(this.#moves, status, now)
     const { ring, rights, services, events } = status
     const owners = services.map(({ state, owner, active_site }) => [state, owner, active_site])
-    this.#outline = JSON.stringify([ring?.id, rights.voice.held, owners, events.at(-1)?.id])
+    this.#outline = JSON.stringify([
+      ring?.id,
+      rights.voice.held,
+      owners,
+      events.at(-1)?.id,
+      pageFacts(this.paged),
+    ])
   }
 
   /** Call about once a second. Returns true if the core should post, because the witness lacks news. */
@@ -75,10 +85,11 @@ export class ProblemReporter {
     this.#judge(answer, config, now, wall)
     const { witness, node } = answer.status
     if (config.witness === undefined) return false
-    if (witness.reporter === node.name) return hasNews(this.#posted, this.#forWitness)
+    const current = { ...this.#forWitness, direct: this.paged }
+    if (witness.reporter === node.name) return hasNews(this.#posted, current)
     // A member that fails to post tries again by itself.
     if (this.#posted === undefined || witness.uplink === "unreachable") return false
-    return hasNews(ownPart(this.#posted), ownPart(this.#forWitness))
+    return hasNews(ownPart(this.#posted), ownPart(current))
   }
 
   /** Adds the report to a post. Only the coordinator's posts have a view, and speak for the site. */
@@ -87,7 +98,7 @@ export class ProblemReporter {
     // The post about a lost node is ahead of the status, in which the services still run on that node.
     const isStale = this.#members.some((member) => !view?.members.includes(member))
     const ofSite = isStale ? { ...this.#forWitness, impact: "" } : this.#forWitness
-    const report = view === undefined ? ownPart(this.#forWitness) : ofSite
+    const report = { ...(view === undefined ? ownPart(this.#forWitness) : ofSite), direct: this.paged }
     // The witness stores nothing from a node that does not know it yet.
     this.#posted = summary.challenge === "" ? nothingKnown : report
     return withProblemReport(summary, report)
@@ -156,6 +167,7 @@ function hasNews(posted: ProblemReport | undefined, current: ProblemReport): boo
     hasMore(posted.open, current.open) ||
     hasMore(current.outages, posted.outages) ||
     (current.complete && !posted.complete) ||
+    pageFacts(current.direct).some((fact) => !pageFacts(posted.direct).includes(fact)) ||
     current.impact !== posted.impact
   )
 }

@@ -46,10 +46,16 @@ function withFittingLists(summary: Summary): Summary {
   return { ...summary, marks: undefined, orders: undefined }
 }
 
-/** A report that does not fit loses its sentences, and then its problems. */
+/** A report that does not fit loses its direct pages, then its sentences, and then its problems. */
 export function withProblemReport(summary: Summary, report: ProblemReport): Summary {
   const bare = report.open.map((problem) => ({ ...problem, text: "", fix: undefined }))
-  const choices = [report, { ...report, open: bare }, { open: [], complete: false, outages: [], impact: "" }]
+  const plain = { ...report, direct: undefined }
+  const choices = [
+    report,
+    plain,
+    { ...plain, open: bare },
+    { open: [], complete: false, outages: [], impact: "" },
+  ]
   const posts = choices.map((problems) => ({ ...summary, problems }))
   return posts.find((post) => Buffer.byteLength(encodeSummary(post)) <= signedBytesMax) ?? summary
 }

@@ -54,7 +54,7 @@ function bystander(): Agent {
 }
 
 describe("[A14] direct paging", () => {
-  it("reports what happens while the witness is down; the witness reports the same when it is back, and both report the end", async () => {
+  it("reports what happens while the witness is down; the witness tells only its other receivers when it is back [A32]", async () => {
     expect(pager.alerts).toEqual([])
     await witnessTells(soon + duty())
     const owner = lab.ownerAgent()
@@ -71,9 +71,6 @@ describe("[A14] direct paging", () => {
     expect(pager.refused).toEqual([])
     await lab.cluster.witness.start()
     await tells(lab.cluster.receiver, "incident.opened", dedupKey)
-    await waitFor({ what: "the witness told whoever is on call", limit: pagingTimeout }, () => {
-      return services.asked("pagerduty", "trigger") > 1 || undefined
-    })
     away.start()
     await tells(pager, "incident.resolved", dedupKey)
     await tells(lab.cluster.receiver, "incident.resolved", dedupKey)
@@ -83,11 +80,11 @@ describe("[A14] direct paging", () => {
       seen().every(({ state }) => state === "resolved") ? true : undefined,
     )
     expect(seen(), "however many told of it").toHaveLength(1)
-    expect(services.asked("pagerduty", "trigger")).toBeGreaterThan(1)
+    expect(seen()[0]?.triggers).toBe(1)
   })
 })
 
-/** Beside what it tells already. */
+/** Appends receivers to the witness's rules. */
 async function witnessTells(more: string): Promise<void> {
   const { alertsFile, directory, configFile, credentialFile } = lab.cluster.layout
   const file = join(directory, "witness-alerts.toml")

@@ -1,4 +1,5 @@
 /** The parts of one control process that report problems and page directly, wired as in `control.ts`. */
+import { PageExchange } from "../../../node-agent/control/receivers/page-exchange.ts"
 import { ProblemReporter } from "../../../node-agent/control/status/problems.ts"
 import { withLinks, withVerdict } from "../../../node-agent/control/witness/with-verdict.ts"
 import { observationOf } from "../../../node-agent/paging/observation.ts"
@@ -10,6 +11,13 @@ import {
   settled,
   takeDue,
 } from "../../../node-agent/paging/pager.ts"
+import { merged } from "../../../node-agent/paging/shared/pages.ts"
+import {
+  type Destinations,
+  destinationsOf,
+  pageReportOf,
+  share,
+} from "../../../node-agent/paging/shared/sharing.ts"
 import { restoredPager, storedPages } from "../../../node-agent/paging/stored.ts"
 import { type Host, wallClock } from "../../../node-agent/simulation/machine.ts"
 import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
@@ -27,6 +35,9 @@ export interface AgentSetting {
   readonly receiver: SimulatedReceiver | undefined
   readonly hostFaults: ReadonlyMap<number, Partial<StatusAnswer>>
   readonly hasReports: boolean
+  readonly sharesPages: boolean
+  /** The agent that answers a question about pages, if any does. */
+  readonly peerOf: (from: number, to: number) => PagingAgent | undefined
   readonly isLost: (event: Pick<ReportedEvent, "id" | "kind" | "subject">) => boolean
 }
 
@@ -40,6 +51,17 @@ export class PagingAgent {
   readonly #life: string
   readonly #setting: AgentSetting
   readonly #reporter = new ProblemReporter()
+  readonly #destinations: Destinations
+  readonly #exchange: PageExchange = new PageExchange({
+    pages: () => this.pager.pages,
+    merge: (pages) => {
+      this.pager = { ...this.pager, pages: merged(this.pager.pages, pages) }
+    },
+    ask: (to, question, done) => {
+      const peer = this.#setting.peerOf(this.#host.id, to)
+      done(peer && { kind: "done", message: JSON.stringify(peer.#exchange.answer(this.#host.id, question)) })
+    },
+  })
   #latest: { readonly status: NodeStatus; readonly at: number } | undefined
   #uplink: { readonly isCut?: boolean; readonly nextAt: number } = { nextAt: 0 }
   #observation: Observation | undefined
@@ -49,6 +71,7 @@ export class PagingAgent {
     this.#host = host
     this.#life = lifeOf(host)
     this.#setting = setting
+    this.#destinations = destinationsOf(host.config.name, alertFile.receivers)
     this.pager = restoredPager(storedPages(previous?.pager ?? idlePager, host.config.name)) ?? idlePager
   }
 
@@ -75,6 +98,7 @@ export class PagingAgent {
     if (hasReports && this.#reporter.tick(answerOf, config, world.now, wallClock(this.#host, world.now)))
       world.event(id, { kind: "problems-changed" })
     if (receiver === undefined) return
+    if (this.#setting.sharesPages) this.#exchange.see(status)
     const events = status.events.filter((event) => !isLost(event))
     this.#observation = observationOf({ ...status, events }, config, this.#reporter.direct)
   }
@@ -101,12 +125,15 @@ export class PagingAgent {
     if (receiver === undefined || this.#observation === undefined) return
     const setting = { rules: alertFile.rules, cluster: this.#host.config.name }
     const observed = observe(this.pager, this.#observation, setting, now)
-    const { pager, due } = takeDue(observed, alertFile.receivers, setting, now)
+    const shared = share(observed, this.#observation, this.#destinations, now)
+    const { pager, due } = takeDue(shared, alertFile.receivers, setting, now)
     this.pager = pager
     for (const attempt of due) {
       const result = receiver.attempt(`node ${this.#host.id}`, attempt.queued.notification, now)
       this.pager = settled(this.pager, attempt, result, setting).pager
     }
+    this.#exchange.spread()
+    if (this.#setting.sharesPages) this.#reporter.paged = pageReportOf(this.pager, this.#destinations, now)
   }
 
   /** Adds the verdict and the problems to a summary of the core. */

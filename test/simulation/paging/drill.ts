@@ -84,15 +84,28 @@ export function runDrill(options: DrillOptions): DrillResult {
     story.push(`${name} at t=${world.now}`)
     fault(world, victim)
   }
+  // A stream of its own, so that named seeds keep their faults.
+  const pickForSenders = picker(createRandom(Math.imul(options.seed, 0x85ebca6b) ^ 0x71374491))
   const broken = whatBreaks(() => {
     cluster.receiver.failing = pick([0.2, 0.6])
     cluster.eventLoss = pick([0, 0.5, 1])
+    if (options.judgesSenders && pickForSenders([true, false, false])) {
+      const sender = `node ${pickForSenders(all(world))}`
+      story.push(`${sender} blocked`)
+      cluster.receiver.blocked.add(sender)
+    }
     inflict(faultsOf(config))
     cluster.run(pick([0, 3, 25]))
     inflict(mishaps)
     cluster.run(pick([70, 100, 145]))
     inflict(mishaps)
     cluster.run(pick([0, 5]))
+    if (options.judgesSenders && !world.witness.up && pickForSenders([true, false])) {
+      story.push(`witness back at t=${world.now}`)
+      world.witness.up = true
+      cluster.run(45)
+    }
+    cluster.receiver.blocked.clear()
     story.push(`repaired at t=${world.now}`, `event loss ${cluster.eventLoss}`)
     new Faults(world, random, basicFaults).mend()
     cleanUp(cluster)

@@ -1,4 +1,4 @@
-/** Seeds whose paging drill once failed. */
+/** Seeds whose paging drill once failed, and drills that also judge who sends a page. */
 import { expect, test } from "vitest"
 import { runDrill } from "./drill.ts"
 
@@ -12,3 +12,8 @@ test.each([
   expect(violations).toEqual([])
   expect(notifications).toBeGreaterThan(1)
 })
+
+test.each(Array.from({ length: 12 }, (_, index) => index + 1))(
+  "[A31] [A32] seed %i, which may block a sender or bring the witness back early",
+  (seed) => expect(runDrill({ seed, judgesSenders: true }).violations).toEqual([]),
+)

@@ -1,6 +1,6 @@
 /** A paging service that merges notifications by their key, as PagerDuty does, and that sometimes fails. */
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
-import { readAlertFile } from "../../../node-agent/paging/page.ts"
+import { addressed, readAlertFile } from "../../../node-agent/paging/page.ts"
 import { assert } from "../../../protocol/assert.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { Notification } from "../../../worker/portable/alerts/notification.ts"
@@ -19,6 +19,9 @@ const failuresInRowMax = 3
 export class SimulatedReceiver {
   /** The share of attempts that fail. */
   failing = 0
+  /** The senders that cannot reach it, for example `node 1`. */
+  readonly blocked = new Set<string>()
+  onDelivery: (sender: string, notification: Notification) => void = () => undefined
   readonly received: Notification[] = []
   /** By key: the pages that have not been resolved. */
   readonly open = new Map<string, Notification>()
@@ -32,16 +35,19 @@ export class SimulatedReceiver {
     this.#trace = trace
   }
 
-  attempt(sender: string, notification: Notification, now: WallTime): AttemptResult {
+  attempt(sender: string, queued: Notification, now: WallTime): AttemptResult {
+    const notification = addressed(queued)
     const { id, action, dedupKey } = notification
     const made = { startedAt: now, now, chance: draw(this.#random) }
     const failures = this.#failures.get(id) ?? 0
-    const fails = failures < failuresInRowMax && draw(this.#random) < this.failing
+    const fails =
+      this.blocked.has(sender) || (failures < failuresInRowMax && draw(this.#random) < this.failing)
     this.#trace(`${sender} ${fails ? "fails to send" : "sends"} ${dedupKey} ${describePage(notification)}`)
     if (fails) {
       this.#failures.set(id, failures + 1)
       return { ...made, status: 503, outcome: { kind: "transient", reason: "unavailable" } }
     }
+    this.onDelivery(sender, notification)
     this.received.push(notification)
     if (action === "resolve") this.open.delete(dedupKey)
     else this.open.set(dedupKey, notification)

@@ -2,6 +2,7 @@
  * The alerting half of the witness's object: the real record, router and outbox, without their tables. As in
  * the object, the router runs only for a new event, for evidence against an incident, or at its own deadline.
  */
+
 import { asRegistered } from "../../../node-agent/simulation/witness.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { WallTime } from "../../../protocol/units.ts"
@@ -10,8 +11,15 @@ import { expire, type Receipt, receive, type WitnessRecord } from "../../../work
 import { evidenceOf } from "../../../worker/cluster/watch/evidence.ts"
 import { isOutdatedBy } from "../../../worker/portable/alerts/evidence.ts"
 import type { PlacedEvent } from "../../../worker/portable/alerts/incident.ts"
-import { begin, post, settle } from "../../../worker/portable/alerts/outbox/outbox.ts"
-import { type Changed, emptyOutbox, openConversations } from "../../../worker/portable/alerts/outbox/state.ts"
+import type { Notification } from "../../../worker/portable/alerts/notification.ts"
+import { afterNodes } from "../../../worker/portable/alerts/outbox/after-nodes.ts"
+import { type Attempt, begin, post, settle } from "../../../worker/portable/alerts/outbox/outbox.ts"
+import {
+  type Changed,
+  conversationOf,
+  emptyOutbox,
+  openConversations,
+} from "../../../worker/portable/alerts/outbox/state.ts"
 import { traitsOf } from "../../../worker/portable/alerts/receivers/receiver.ts"
 import { advance, isContradicted, nextAdvance, noAlerts } from "../../../worker/portable/alerts/router.ts"
 import type { WitnessConfiguration } from "../../../worker/portable/arbiter/configuration.ts"
@@ -27,6 +35,8 @@ export class PagingWitness {
   #record: WitnessRecord
   #outbox = emptyOutbox
   readonly #events = new Map<string, PlacedEvent>()
+  /** The last one of each conversation. */
+  readonly #delivered = new Map<string, Notification>()
   readonly #cluster: string
   readonly #receiver: SimulatedReceiver
 
@@ -55,15 +65,23 @@ export class PagingWitness {
     const open = openConversations(this.alerts.groups.values(), this.#cluster)
     const begun = begin(this.#outbox, { receivers, open, connections: 1, connectionsForFailing: 1, now }, 1)
     this.#changeOutbox(begun, now)
-    for (const attempt of begun.attempts) {
-      const { notification } = attempt.queued
-      const traits = receivers.get(notification.receiver)
-      const result = this.#receiver.attempt("witness", notification, now)
-      if (traits !== undefined) this.#changeOutbox(settle(this.#outbox, attempt, traits, result), now)
-    }
+    for (const attempt of begun.attempts) this.#send(attempt, now)
   }
 
-  #changeOutbox({ outbox, events }: Changed, now: WallTime): void {
+  #send(due: Attempt, now: WallTime): void {
+    const [receiver] = alertFile.receivers
+    if (receiver === undefined) return
+    const previous = this.#delivered.get(conversationOf(due.queued.notification))
+    const lists = this.#record.watch.problems ?? []
+    const decision = afterNodes(this.#outbox, due, { receiver, lists, previous, now })
+    if (decision.kind === "skip") return this.#changeOutbox(decision.change, now)
+    const result = this.#receiver.attempt("witness", decision.attempt.queued.notification, now)
+    this.#changeOutbox(settle(this.#outbox, decision.attempt, traitsOf(receiver), result), now)
+  }
+
+  #changeOutbox({ outbox, events, changed }: Changed, now: WallTime): void {
+    for (const { state, notification } of changed)
+      if (state === "delivered") this.#delivered.set(conversationOf(notification), notification)
     this.#outbox = outbox
     if (events.length > 0) this.#route(events, now)
   }

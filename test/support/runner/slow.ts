@@ -64,6 +64,7 @@ export const slow: readonly string[] = [
   "simulation/orders/orders",
   "simulation/paging/drills",
   "simulation/paging/promise",
+  "simulation/paging/senders",
   "simulation/quorum/cold-start",
   "simulation/quorum/late-votes",
   "simulation/quorum/lost-record",

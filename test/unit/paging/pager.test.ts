@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest"
+import { referenceOf } from "../../../node-agent/paging/conversations.ts"
 import { readAlertFile } from "../../../node-agent/paging/page.ts"
 import {
   graceMs,
@@ -10,7 +11,6 @@ import {
   overlapMs,
   type Pager,
   type Result,
-  referenceOf,
   type Setting,
   settled,
   takeDue,
@@ -502,13 +502,13 @@ describe("the file", () => {
   })
 })
 
-it("[A25] a member that leaves the lost witness to a peer pages it only after ten minutes", () => {
+it("[A25] a member that leaves the lost witness to a peer pages it 30 s later", () => {
   const desk = new Desk()
   desk.witness = "away"
   desk.leavesWitnessToPeer = true
   desk.events = [event("witness-unreachable")]
-  expect(desk.run(590_000).sent).toEqual([])
-  expect(desk.run(60_000).sent).toEqual(["ops trigger node a2 cannot reach the witness told"])
+  expect(desk.run(60_000).sent).toEqual([])
+  expect(desk.run(10_000).sent).toEqual(["ops trigger node a2 cannot reach the witness told"])
 })
 
 it.each([

@@ -2,7 +2,9 @@
  * Keeps the lists of problems that arrive with the posts (SPEC A23): one for each site, from the node that
  * reports for it, and one for each node, with what only that node can know. Pure.
  */
+
 import type { WallTime } from "../../../protocol/units.ts"
+import { pageFacts } from "../../../protocol/witness/reported-pages.ts"
 import { ownPart, type ProblemReport, problemKey } from "../../../protocol/witness/reported-problems.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
 import { type ProblemList, sourceOf } from "../../portable/alerts/problems.ts"
@@ -28,7 +30,8 @@ export function noteProblems(
     })
   }
   replace({ site, node }, report && ownPart(report))
-  if (isReporting) replace({ site }, report && { ...report, open: report.open.filter(({ own }) => !own) })
+  if (isReporting)
+    replace({ site }, report && { ...report, direct: undefined, open: report.open.filter(({ own }) => !own) })
   return [...lists.values()]
 }
 
@@ -77,7 +80,15 @@ function withLostUplink(list: ProblemList, { reports = {} }: Watch): ProblemList
 
 /** The part of a list whose change is worth a write. */
 export function steadyList({ site, node, report }: ProblemList): unknown {
-  return [site, node, keysOf(report), report.complete, report.outages, report.impact]
+  return [
+    site,
+    node,
+    keysOf(report),
+    report.complete,
+    report.outages,
+    report.impact,
+    pageFacts(report.direct),
+  ]
 }
 
 function keysOf({ open }: ProblemReport): string {

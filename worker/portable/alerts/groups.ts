@@ -349,6 +349,8 @@ function notifiedIncident(incident: Incident): NotifiedIncident {
     ...courseOf(incident),
     acknowledgedBy: acknowledged?.by,
     ...(incident.phase === "clearing" ? { isClearing: true } : {}),
+    ...(isMomentary(incident) ? { isOneOff: true } : {}),
+    eventAt: incident.eventAt,
   }
 }
 

@@ -36,6 +36,8 @@ export interface Incident {
   readonly resolvedAt: WallTime | undefined
   /** When its condition began (`course.ts`). Missing in incidents stored by older versions. */
   readonly beganAt?: WallTime | undefined
+  /** The time of the event with which it last began, by the reporter's clock. */
+  readonly eventAt?: WallTime | undefined
   /** While it is `resolved`: why, unless its condition has ended. */
   readonly closure?: Closure | undefined
   /** How many times it started or recurred. */

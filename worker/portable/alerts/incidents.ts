@@ -204,6 +204,7 @@ function begin(
           labels,
           reported,
           plannedUntil: planned,
+          eventAt: lasts === undefined ? known.eventAt : event.at,
           dueAt: known.listedBy === undefined ? (lasts ?? known.dueAt) : known.dueAt,
         })
       : incidents
@@ -220,6 +221,7 @@ function begin(
     reported,
     plannedUntil,
     beganAt: known.phase === "resolved" ? beginningOf(event, now) : known.beganAt,
+    eventAt: event.at,
     beginnings,
     count: known.count + 1,
     resolvedAt: undefined,

@@ -44,6 +44,7 @@ export function newIncident(
     acknowledged: undefined,
     since: now,
     beganAt: beginningOf(event, now),
+    eventAt: event.at,
     openedAt: undefined,
     dueAt: undefined,
     resolvedAt: undefined,

@@ -59,6 +59,10 @@ export interface NotifiedIncident {
   readonly acknowledgedBy: string | undefined
   /** The condition is gone, but not for long enough to resolve the incident. */
   readonly isClearing?: true
+  /** It reports an event, and no condition that lasts. */
+  readonly isOneOff?: true
+  /** As in `Incident`. */
+  readonly eventAt?: WallTime | undefined
 }
 
 export interface Notification {
@@ -84,6 +88,8 @@ export interface Notification {
   /** Sent by `quorumbeat alerts test`, which the text mentions. */
   readonly test: boolean
   readonly copy?: MailCopy
+  /** Set for a shared page. `key` replaces `dedupKey` at the receiver, and `id` names a node's page. */
+  readonly page?: { readonly key: string; readonly id?: string }
 }
 
 /** Makes a notification the copy of a mail for one recipient (`outbox/copies.ts`). */

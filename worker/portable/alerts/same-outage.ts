@@ -45,6 +45,11 @@ const pastCoveredBy: Kinds = {
   "service-unable": ["node-down", "service-lapsed"],
 }
 
+export function kindsThatCover(kind: string): readonly EventKind[] {
+  const known = knownKind(kind)
+  return (known && coveredBy[known]) ?? []
+}
+
 const occasionMs = 60_000
 /** The incidents of one outage end within this time of each other. */
 const endsWithinMs = 15_000

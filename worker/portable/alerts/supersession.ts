@@ -33,6 +33,6 @@ export function supersede(next: Notification, waiting: readonly Waiting[]): Supe
   return { dropped: replaceable.map(({ id }) => id), sent: true }
 }
 
-function isFirst({ action, repeat }: Notification): boolean {
+export function isFirst({ action, repeat }: Notification): boolean {
   return action === "trigger" && repeat === 0
 }

@@ -64,7 +64,7 @@ async function setStage(pair: PagedPair, { earlier }: Row): Promise<Stage> {
 
 function judgeMessages(
   expect: ExpectStatic,
-  { earlier, page: expected }: Row,
+  { earlier, followedBy, page: expected }: Row,
   { pair: { messages }, owner, standby }: Stage,
   { faultAt, repairAt }: { readonly faultAt: number; readonly repairAt: number },
 ): void {
@@ -73,7 +73,8 @@ function judgeMessages(
   const before = messages.filter(({ at }) => at < faultAt)
   expect(all(before, "kind"), "before the fault").toEqual(earlier?.kinds.toSorted() ?? [])
   const pages = messages.slice(before.length).filter((message) => !isResolution(message))
-  expect(all(pages, "kind"), "pages").toHaveLength(expected === undefined ? 0 : 1)
+  expect(new Set(all(pages, "dedup_key")).size, "pages").toBe(expected === undefined ? 0 : 1)
+  expect(all(pages.slice(1), "kind"), "further messages").toEqual(followedBy ? [followedBy] : [])
   const resolutions = messages.filter(isResolution)
   expect(all(resolutions, "dedup_key"), "resolutions").toEqual(all(messages.filter(isPage), "dedup_key"))
   const early = resolutions.filter(({ at }) => at < repairAt)

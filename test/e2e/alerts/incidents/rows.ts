@@ -15,6 +15,8 @@ export interface Row {
   readonly title: string
   /** An earlier fault that still lasts, and the kinds of its pages. */
   readonly earlier?: { readonly fault: (stage: Stage) => unknown; readonly kinds: readonly string[] }
+  /** The kind that the other end of a cut adds to the page, under the same key. */
+  readonly followedBy?: string
   /** Resolves when it is time for the repair. */
   readonly fault: (stage: Stage) => unknown
   readonly repair?: (stage: Stage) => unknown
@@ -45,7 +47,6 @@ export const rows: readonly Row[] = [
     // Neither side of a lasting cut can know that the other side has paged.
     earlier: { fault: cutWitnessOff, kinds: ["witness-unreachable", "site-silent"] },
     fault: (stage) => powerCut(stage, [stage.owner.name], lasting),
-    // If the owner returned first, the witness would later report its loss as an outage that it has missed (SPEC A6).
     async repair({ pair, cluster, standby }) {
       await cluster.network.heal()
       await pair.until("quorum", async () => (await standby.status())?.status.rights.voice.held || undefined)
@@ -173,10 +174,11 @@ export const rows: readonly Row[] = [
   },
   {
     title: "the witness is unreachable",
-    // The cut ends before the witness takes the site for silent. The first row has a longer one.
+    followedBy: "site-silent",
     async fault(stage) {
       await cutWitnessOff(stage)
-      await stage.pair.paged()
+      await stage.pair.paged(2)
+      await sleep(lasting / 2)
     },
     repair: heal,
     page: { happened: /cannot reach the witness/, impact: /web runs on OWNER/, remedy: /witness|doctor/ },
