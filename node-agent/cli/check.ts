@@ -9,6 +9,7 @@ import { print } from "../host/output.ts"
 import type { ClusterReport } from "../qnetd/host/report.ts"
 import type { StatusAnswer } from "../status/report/answer.ts"
 import { hasNoServices } from "../status/verdict/next-failure.ts"
+import { dataCaveat, dataLines } from "../status/verdict/services/local-data.ts"
 import { judge, reasonsOf } from "../status/verdict/verdict.ts"
 import { agentOption, fetchStatus } from "./agent-client.ts"
 import { command } from "./command-line/parse.ts"
@@ -80,7 +81,7 @@ export function findingsIn(answer: StatusAnswer): Findings {
       ? ["no services"]
       : [
           `${running + elsewhere.length} of ${services.length} services running${places && ` (${places})`}`,
-          `next failure ${outcome.replace("-", " ")}`,
+          `next failure ${outcome.replace("-", " ")}${outcome === "survived" ? dataCaveat(answer) : ""}`,
         ]),
   ].join(", ")
   const trips = peers.flatMap(({ links }) => links.flatMap(({ rtt_ms }) => rtt_ms ?? []))
@@ -92,6 +93,7 @@ export function findingsIn(answer: StatusAnswer): Findings {
   ]
   const reasons = [
     ...reasonsOf(verdict),
+    ...dataLines(answer).map((line) => line.text),
     ...verdict.standby_site.map((line) => `standby site: ${line}`),
     ...(outcome === "survived" ? [] : [`next failure: ${[text, ...details].join("; ")}`]),
   ]

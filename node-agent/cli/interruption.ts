@@ -33,6 +33,20 @@ export async function uninterrupted<T>(work: (signal: AbortSignal) => Promise<T>
   }
 }
 
+/** Like `uninterrupted`, but only from when `work` calls `commit`. The first signal then prints `notice`. */
+export async function uninterruptedOnceCommitted<T>(
+  notice: string,
+  work: (commit: () => void) => Promise<T>,
+): Promise<T> {
+  const ended = Promise.withResolvers<void>()
+  const commit = (): void =>
+    void uninterrupted((signal) => {
+      signal.addEventListener("abort", () => print(notice))
+      return ended.promise
+    })
+  return work(commit).finally(ended.resolve)
+}
+
 /** Runs a dialogue on the terminal. Ctrl-C or Ctrl-D at a prompt aborts the command with a message. */
 export async function onTerminal<T>(
   dialogue: (ask: (question: string) => Promise<string>) => Promise<T>,

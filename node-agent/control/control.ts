@@ -43,6 +43,7 @@ import { OwnFile, runningConfiguration } from "./own-file.ts"
 import { NodeReceivers } from "./receivers/node-receivers.ts"
 import { ReceiverStore } from "./receivers/store.ts"
 import { Clones } from "./services/clones.ts"
+import { LocalDataWatch } from "./services/local-data.ts"
 import { type RunnersOptions, ServiceRunners } from "./services/runners.ts"
 import { StartFiles } from "./start-files.ts"
 import { StatusBuilder } from "./status/builder.ts"
@@ -224,6 +225,7 @@ export class Control {
     this.#api.fileFaults = () => this.#startFiles.faults
     const ask = (to: NodeConfig["id"], text: string) => this.#api.run({ kind: "ask", node: to, text })
     this.#api.receivers = this.#pages && new NodeReceivers(node.name, this.#pages, { ...files, store, ask })
+    this.#api.localData = new LocalDataWatch({ ...files, ask })
     this.#api.witness = this.#witness
     this.#api.outdatedKey = watchKeyFile(this.#setup.nodeKeyFile, () =>
       this.#publicKeyIn(this.#active.current.config),
@@ -301,7 +303,9 @@ export class Control {
   /** Other services may then get the resources of those that changes have replaced (SPEC LC27). */
   async #reportOldStops(): Promise<void> {
     const { checksum } = this.#active.current.config
+    this.#api.unsettledChanges += 1
     const results = await Promise.all([this.#services.settled(), this.#clones.settled()])
+    this.#api.unsettledChanges -= 1
     if (!results.includes(false))
       this.#send({ kind: "event", event: { kind: "old-services-stopped", checksum } })
   }
@@ -363,6 +367,7 @@ export class Control {
   /** These parts also do their periodic work when they see a status. */
   #showEverySecond(status: StatusReport["status"]): void {
     this.#api.receivers?.see(status)
+    this.#api.localData?.see(status.services)
     this.#services.see(status)
     this.#shutdownOrder.see(status)
     this.#pages?.see(status, this.#problems.direct)

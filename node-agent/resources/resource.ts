@@ -118,6 +118,8 @@ export interface MachineCheck {
   readonly slowStop?: { readonly time: number; readonly warning: string }
   /** The same for a start and `start_timeout_ms`. */
   readonly slowStart?: { readonly time: number; readonly warning: string }
+  /** One of `warnings`: these paths would stay behind in a failover. */
+  readonly localData?: { readonly paths: readonly string[]; readonly warning: string }
   /** Omitted if the kind has no data directory, or if it could not be read. */
   readonly copy?: DataCopy
   /** Data that the cluster has not adopted yet. `conflict` is the problem if another node's `id` differs. */

@@ -79,6 +79,7 @@ export const commandLine = list(
 export const directoryPath = absolutePath(
   "a directory's absolute path, for example /var/lib/postgresql/15/main",
 )
+export const dataPath = absolutePath("an absolute path, for example /var/lib/mosquitto")
 export const filePath = absolutePath("a file's absolute path, for example /etc/quorumbeat/ipmi.secrets")
 
 function absolutePath(expected: string): Value<string> {

@@ -1,63 +1,44 @@
 /** `quorumbeat service add`: a virtual IP, alone or in front of systemd units or PostgreSQL. */
 
 import { isSameData } from "../../../protocol/canonical.ts"
-import { bounds } from "../../../protocol/configuration/bounds.ts"
-import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import type { CloneConfig, ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
-import { readEditedText } from "../../host/files/toml-file.ts"
-import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { type CommandFailure, exitStatus, failure, lineText, print, usageFailure } from "../../host/output.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
-import { resolveAlias } from "../../resources/systemd/systemctl.ts"
-import { agentOption } from "../agent-client.ts"
-import { action, type Options, type Values } from "../command-line/description.ts"
+import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { applyText, noteConfiguration } from "../config/apply.ts"
 import { copiesOf } from "../config/preview/copies.ts"
-import { findingLines, type NodeFindings, preflight, unableNodes } from "../config/preview/preflight.ts"
+import {
+  filterFindings,
+  findingLines,
+  type NodeFindings,
+  preflight,
+  unableNodes,
+} from "../config/preview/preflight.ts"
 import { withoutService } from "../config/text/cluster-text.ts"
 import { type NewService, withService } from "../config/text/service-text.ts"
 import { raisedTimingsLines, withTimingsForServices } from "../config/text/timings-text.ts"
-import { TomlEditor } from "../config/text/toml-editor.ts"
 import { refuseDuplicates, refuseUsedAddresses } from "../config/used-addresses.ts"
-import { confirmation, hasTerminal } from "./action.ts"
+import { uninterruptedOnceCommitted } from "../interruption.ts"
+import { hasTerminal } from "./action.ts"
+import { Adoption } from "./adding/adoption.ts"
+import { cloneNameOf, cloneOf, onEveryNode } from "./adding/every-node.ts"
+import {
+  acceptData,
+  askAboutData,
+  dataIn,
+  moveToData,
+  refuseDatabases,
+  warnOfData,
+} from "./adding/local-data.ts"
+import { type AddOptions, options } from "./adding/options.ts"
+import { fullNames, type Plan, partsOf, readPlan, withTimeouts } from "./adding/plan.ts"
 import { disableAtBoot, enabledUnits, mayDisable, withoutEnabled } from "./enabled-units.ts"
 import { awaitStart } from "./first-start.ts"
-import { addAddress, addressResources, currentFile, refuseUnfinished } from "./services.ts"
+import { addAddress, currentFile, refuseUnfinished } from "./services.ts"
 import { accept, askYesOrNo, type Risk, sharedDataQuestion, watchdogRisk } from "./watchdog-risk.ts"
-
-const options = {
-  ip: {
-    value: "ADDRESS",
-    multiple: true,
-    about:
-      "virtual IP with its prefix length. For different subnets, a list with an address for each site or " +
-      "node, for example north=10.1.0.50/24,south=10.2.0.50/24. Can be repeated",
-  },
-  device: { value: "NAME", about: "interface for the address (default: the one whose network contains it)" },
-  unit: {
-    value: "UNIT",
-    multiple: true,
-    about: "systemd unit, started after the addresses. Can be repeated",
-  },
-  "shared-data": {
-    value: ["yes", "no"],
-    about:
-      "whether the unit writes to anything that another node also uses, such as a shared disk, NFS or a " +
-      "remote database. Asked on a terminal",
-  },
-  postgresql: { value: "DIR", about: "data directory of PostgreSQL, which gets a replica on each node" },
-  create: { about: "with --postgresql: create an empty database if no node has one in DIR" },
-  force: {
-    about:
-      "add the service although a node cannot run it, another machine has its address, or its unit is a database",
-  },
-  ...confirmation,
-  ...agentOption,
-} as const satisfies Options
-
-type AddOptions = Values<typeof options>
 
 export const addService = action({
   summary: "add a virtual IP, a systemd unit or PostgreSQL to the running cluster",
@@ -66,12 +47,16 @@ export const addService = action({
 another node uses, a lost node's virtual IP is blocked in its own kernel (the gate). Otherwise a watchdog resets a node
 that cannot stop them, unless every node has a fence device. Repeating the command changes nothing.
 
+The command names the data that would stay behind in a failover. If the first start of the units fails, it removes the
+service, and starts what ran before.
+
 \`quorumbeat service add ip ADDRESS [NAME]\` adds a virtual IP alone.`,
   words: ["NAME", "[ADDRESS]", "[NAME]"],
   options,
   examples: [
     "service add web --ip 10.0.0.50/24 --unit nginx",
     "service add web --ip 10.0.0.50/24 --unit nginx --shared-data no --yes",
+    "service add proxy --ip 10.0.0.51/24 --unit haproxy --every-node",
     "service add accounts --ip 10.0.0.62/24 --postgresql /var/lib/postgresql/15/main",
     "service add ip 10.0.0.50/24 web",
   ],
@@ -79,6 +64,8 @@ that cannot stop them, unless every node has a fence device. Repeating the comma
     const hasParts = values.ip.length + values.unit.length > 0 || values.postgresql !== undefined
     if (hasParts && address === undefined) return add(name, values)
     if (hasParts) throw usageFailure(`unexpected \`${address}\`; see \`quorumbeat service add --help\``)
+    if (values["every-node"]) throw usageFailure("--every-node needs --ip and --unit")
+    if (values["accept-local-data"] && address === undefined) return acceptData(name, values["runtime-dir"])
     if (name === "ip" && address !== undefined) return addAddress(address, other, values)
     if (address?.includes("/"))
       throw usageFailure(`an address needs --ip: quorumbeat service add ${name} --ip ${address}`)
@@ -95,174 +82,143 @@ async function add(name: string, asked: AddOptions): Promise<number> {
   const { text: current, active } = await currentFile(runtimeDirectory)
   refuseUnfinished(active)
   const existing = active.services.find((each) => each.name === name)
-  const rest = existing === undefined ? current : withoutService(current, name, active.version)
-  const planOf = (parts: NewService): Plan =>
-    readPlan(
-      withTimingsForServices(withService(rest, parts, active.version + 1, active.timings.lease), active),
-      name,
+  const oldClone = cloneOf(existing, active)
+  const isEverywhere = asked["every-node"] || oldClone !== undefined
+  const names = isEverywhere ? [name, cloneNameOf(name)] : [name]
+  const rest = [existing, oldClone].reduce(
+    (text, old) => (old ? withoutService(text, old.name, active.version) : text),
+    current,
+  )
+  const planOf = (parts: NewService, keys: NewService["keys"] = {}): Plan => {
+    const whole = { ...parts, keys: { ...parts.keys, local_data: existing?.localData, ...keys } }
+    const text = (isEverywhere ? onEveryNode(whole) : [whole]).reduce(
+      (file, service) => withService(file, service, active.version + 1, active.timings.lease),
+      rest,
     )
+    return readPlan(withTimingsForServices(text, active), name)
+  }
+  const isStrict = existing === undefined && !asked.force
   const check = async (plan: Plan): Promise<readonly NodeFindings[]> => {
-    const found = await preflight({ active, ...plan, also: [name] }, runtimeDirectory)
-    if (existing === undefined && !asked.force) refuseDangers(name, found)
-    if (existing !== undefined || asked.force || unableNodes(found, [name]).length === 0) return found
+    const found = await preflight({ active, ...plan, also: names }, runtimeDirectory)
+    if (isStrict) refuseDangers(name, found)
+    if (!isStrict || unableNodes(found, names).length === 0) return found
     // A node whose own address was given finds no network for it, which would be the wrong reason.
     await refuseUsedAddresses(active, plan.next, runtimeDirectory)
-    throw notAdded(name, found, asked)
+    throw notAdded(names, found, asked)
   }
-  const parts = partsOf(name, { ...asked, unit: await fullNames(asked.unit, active) }, active)
+  let parts = partsOf(name, { ...asked, unit: await fullNames(asked.unit, active) }, active)
   let plan = planOf(parts)
-  refuseUsedParts(active, plan.service)
-  if (existing === undefined && !asked.force)
-    await refuseDuplicates(name, active, plan.next, runtimeDirectory)
-  if (existing === undefined && !asked.force && asked["shared-data"] === "no")
-    refuseDatabases(name, asked.unit)
+  refuseUsedParts(active, plan.clone ?? plan.service, names)
+  if (isStrict) await refuseDuplicates(name, active, plan.next, runtimeDirectory)
+  const refusesDatabases = isStrict && !isEverywhere && !asked["accept-local-data"]
+  if (refusesDatabases && asked["shared-data"] === "no") refuseDatabases(name, asked.unit)
   if (asked.unit.length > 0) {
     // A mistyped unit is found before the question.
-    const timed = withTimeouts(parts, existing ? [] : await check(plan), existing)
-    plan = await fenced((keys) => planOf({ ...timed, keys: { ...timed.keys, ...keys } }), asked, existing)
+    parts = withTimeouts(parts, existing ? [] : await check(plan), oldClone ?? existing)
+    const proof = isEverywhere ? undefined : await proofFor((keys) => planOf(parts, keys), asked, existing)
+    if (refusesDatabases && proof === "gate") refuseDatabases(name, asked.unit)
+    parts = { ...parts, keys: { ...parts.keys, proof } }
+    plan = planOf(parts)
   }
-  if (existing !== undefined && !isSameData(existing, plan.service))
+  if (
+    existing !== undefined &&
+    !isSameData({ service: existing, clone: oldClone }, { service: plan.service, clone: plan.clone })
+  )
     throw usageFailure(
       `service ${name} already exists with other settings: change it with quorumbeat config apply FILE, or remove it first`,
     )
   const findings = await check(plan)
-  const isNewDatabase = existing === undefined && asked.postgresql !== undefined
-  const creation = isNewDatabase ? await creationRisk(plan, findings, asked) : undefined
+  if (existing !== undefined) return repeat(name, active, findings, asked)
+  const data = dataIn(findings)
+  const isAsked = data.length > 0 && !asked["accept-local-data"] && !asked.yes && hasTerminal()
+  const mayRunEverywhere = plan.service.proof.kind === "gate" && asked.postgresql === undefined
+  if (isAsked && (await askAboutData(name, data, mayRunEverywhere)) === "every-node")
+    return add(name, { ...asked, "every-node": true })
+  if (data.length > 0 && (isAsked || asked["accept-local-data"])) plan = planOf(parts, { local_data: data })
+  return carryOut(plan, { text: current, active }, findings, asked)
+}
+
+async function carryOut(
+  plan: Plan,
+  before: { readonly text: string; readonly active: ClusterConfig },
+  findings: readonly NodeFindings[],
+  asked: AddOptions,
+): Promise<number> {
+  const { "runtime-dir": runtimeDirectory, force: isForced } = asked
+  const { text, next, service, clone } = plan
+  const { name } = service
+  const creation = asked.postgresql === undefined ? undefined : await creationRisk(plan, findings, asked)
   const enabled = enabledUnits(findings)
-  let disables = false
-  const confirm = async (): Promise<void> => {
-    const risk = existing === undefined ? (creation ?? riskOf(plan)) : undefined
-    if (risk !== undefined) await accept(risk, asked.yes)
-    disables = await mayDisable(enabled, asked.yes)
-  }
-  if (existing === undefined) {
-    const change = {
-      text: plan.text,
-      file: defaultPaths.config,
-      runtimeDirectory,
-      findings: withoutEnabled(findings),
+  const added = clone === undefined ? [name] : [name, clone.name]
+  // The instances of a database change their roles, so only `service remove` can release them.
+  const adoption =
+    asked.unit.length > 0 && asked.postgresql === undefined
+      ? new Adoption({ name, added, next, before: before.text, after: text, isForced, runtimeDirectory })
+      : undefined
+  const notice = `still waiting for the first start of ${name}, to put back what ran before if it fails; Ctrl-C ends that`
+  await uninterruptedOnceCommitted(notice, async (commit) => {
+    let disables = false
+    const confirm = async (): Promise<void> => {
+      const risk = creation ?? riskOf(plan)
+      if (risk !== undefined) await accept(risk, asked.yes)
+      disables = await mayDisable(enabled, asked.yes)
+      await adoption?.prepare()
+      if (adoption !== undefined) commit()
     }
-    await applyText(change, { yes: true, confirm })
-    for (const line of raisedTimingsLines(active, plan.next)) print(line)
-  } else {
-    print(`service ${name} already exists with these settings`)
-    for (const line of findingLines(withoutEnabled(findings))) print(line)
-    noteChange(false)
-    noteConfiguration(active)
-    await confirm()
-  }
-  if (disables) await disableAtBoot(enabled, runtimeDirectory)
+    await applyText(
+      { text, file: defaultPaths.config, runtimeDirectory, findings: otherFindings(findings) },
+      { yes: true, confirm },
+    )
+    for (const line of raisedTimingsLines(before.active, next)) print(line)
+    // Units that are put back stay enabled. Until then their guards hold at a boot (SPEC SU6).
+    await adoption?.complete()
+    if (disables) await disableAtBoot(enabled, runtimeDirectory)
+  })
+  nameUnchecked(findings, asked)
+  if (adoption === undefined) await awaitStart(name, runtimeDirectory)
+  else if (dataIn(findings).length > 0) await moveToData(name, adoption.earlierNodes, runtimeDirectory)
+  if (clone !== undefined)
+    print(`note: the address can go to any node that runs ${clone.name}, however old that node's data is`)
+  else if (asked.unit.length > 0) await settleData(name, service.localData ? [] : dataIn(findings), asked)
+  return exitStatus.done
+}
+
+/** For a service that exists with these settings. */
+async function repeat(
+  name: string,
+  active: ClusterConfig,
+  findings: readonly NodeFindings[],
+  asked: AddOptions,
+): Promise<number> {
+  print(`service ${name} already exists with these settings`)
+  for (const line of findingLines(otherFindings(findings))) print(line)
+  noteChange(false)
+  noteConfiguration(active)
+  const enabled = enabledUnits(findings)
+  if (await mayDisable(enabled, asked.yes)) await disableAtBoot(enabled, asked["runtime-dir"])
+  nameUnchecked(findings, asked)
+  await settleData(name, dataIn(findings), asked)
+  return exitStatus.done
+}
+
+function settleData(name: string, found: readonly string[], asked: AddOptions): Promise<unknown> {
+  const { "runtime-dir": runtimeDirectory } = asked
+  return asked["accept-local-data"]
+    ? acceptData(name, runtimeDirectory)
+    : warnOfData(name, found, runtimeDirectory)
+}
+
+/** Those for which the command has no question of its own. */
+function otherFindings(findings: readonly NodeFindings[]): readonly NodeFindings[] {
+  return filterFindings(withoutEnabled(findings), ({ localData }) => localData === undefined)
+}
+
+function nameUnchecked(findings: readonly NodeFindings[], { unit }: AddOptions): void {
   const unchecked = findings.flatMap(({ node, answer }) => (answer.kind === "error" ? [node.name] : []))
-  if (unchecked.length > 0 && asked.unit.length > 0)
+  if (unchecked.length > 0 && unit.length > 0)
     print(
       `repeat this command when ${unchecked.join(", ")} is back, because systemd may still start the unit there at boot`,
     )
-  return existing === undefined ? awaitStart(name, runtimeDirectory) : exitStatus.done
-}
-
-interface Plan {
-  readonly text: string
-  readonly next: ClusterConfig
-  readonly service: ServiceConfig
-}
-
-function readPlan(text: string, name: string): Plan {
-  const read = readEditedText(text)
-  if (read.kind === "error") throw usageFailure(withOptionNames(read.error, name, text))
-  const service = read.value.services.find((each) => each.name === name)
-  if (service === undefined) throw usageFailure(`${name} cannot be the name of a service`)
-  return { text, next: read.value, service }
-}
-
-const optionOfKey: Readonly<Record<string, string>> = {
-  address: "--ip",
-  device: "--device",
-  unit: "--unit",
-  data: "--postgresql",
-}
-
-/** The operator has typed options, and has not seen the file. */
-function withOptionNames(errors: string, name: string, text: string): string {
-  const file = new TomlEditor(text)
-  return errors.replaceAll(
-    /service\[(\d+)\]\.resource\[\d+\]\.(\w+)/g,
-    (path, index: string, key: string) => {
-      const owner = file.get(["service", Number(index), "name"])
-      return owner === name ? (optionOfKey[key] ?? path) : `service ${owner}`
-    },
-  )
-}
-
-/** The addresses come before the units, which may listen on them. A database always comes first. */
-function partsOf(
-  name: string,
-  { ip, device, unit, postgresql, ...asked }: AddOptions,
-  active: ClusterConfig,
-): NewService {
-  if (unit.length === 0 && asked["shared-data"] !== undefined)
-    throw usageFailure("--shared-data needs --unit")
-  if (postgresql === undefined && asked.create) throw usageFailure("--create needs --postgresql")
-  if (ip.length === 0 && device !== undefined) throw usageFailure("--device needs --ip")
-  if (ip.length === 0 && postgresql !== undefined)
-    throw usageFailure("--postgresql needs --ip, the address at which clients reach the primary")
-  const units = unit.map((each, index) => ({
-    kind: "systemd",
-    name: unit.length === 1 ? "unit" : `unit-${index + 1}`,
-    unit: each,
-  }))
-  const database =
-    postgresql === undefined
-      ? []
-      : [{ kind: "postgresql", name: "data", data: postgresql.replace(/(?<=.)\/+$/, "") }]
-  return {
-    name,
-    keys: postgresql === undefined ? {} : { replicas: true },
-    resources: [...database, ...addressResources(ip, device, active), ...units],
-  }
-}
-
-/** The configuration gets no alias, because disabling the unit removes that name. */
-async function fullNames(units: readonly string[], { services }: ClusterConfig): Promise<string[]> {
-  const managed = services.flatMap(({ resources }) => unitNames(resources))
-  const names = new Set<string>()
-  for (const unit of units) {
-    const given = unitTypes.test(unit) ? unit : `${unit}.service`
-    const name = await waitingFor(`systemd to show ${given}`, () => resolveAlias(given, managed))
-    if (name !== given) print(`note: ${given} is an alias of ${name}`)
-    names.add(name)
-  }
-  return [...names]
-}
-
-/** Other dots belong to the name, as in `php8.2-fpm`. */
-const unitTypes = /\.(service|socket|target|mount|automount|swap|timer|path|slice|scope|device)$/
-
-/** In ms. After its own timeout, systemd still has to kill the unit's processes. */
-const killTime = 10_000
-
-/** The cluster waits as long as systemd does on any node. An existing service keeps its timeouts. */
-function withTimeouts(
-  parts: NewService,
-  findings: readonly NodeFindings[],
-  existing: ServiceConfig | undefined,
-): NewService {
-  const found = findings.flatMap(({ answer }) => (answer.kind === "ok" ? answer.value : []))
-  const resources = parts.resources.map((each) => {
-    const kept = existing?.resources.find(({ name }) => name === each.name)
-    const longest = (key: "slowStart" | "slowStop"): number | undefined => {
-      const times = found.flatMap(({ [key]: slow }) =>
-        slow && slow.resource === each.name ? [slow.time] : [],
-      )
-      if (times.length === 0) return undefined
-      return Math.min(Math.ceil(Math.max(...times)) + killTime, bounds.resourceTimeout)
-    }
-    return {
-      ...each,
-      stop_timeout_ms: kept?.stopTimeout ?? longest("slowStop"),
-      start_timeout_ms: kept?.startTimeout ?? longest("slowStart"),
-    }
-  })
-  return { ...parts, resources }
 }
 
 function refuseDangers(name: string, findings: readonly NodeFindings[]): void {
@@ -272,10 +228,14 @@ function refuseDangers(name: string, findings: readonly NodeFindings[]): void {
 }
 
 /** Two services with one unit would stop it for each other. */
-function refuseUsedParts({ services, clones = [] }: ClusterConfig, added: ServiceConfig): void {
+function refuseUsedParts(
+  { services, clones = [] }: ClusterConfig,
+  added: CloneConfig,
+  own: readonly string[],
+): void {
   for (const other of [...services, ...clones]) {
     const unit = unitNames(other.resources).find((each) => unitNames(added.resources).includes(each))
-    if (other.name !== added.name && unit !== undefined)
+    if (!own.includes(other.name) && unit !== undefined)
       throw usageFailure(`${unit} already belongs to service ${other.name}`)
   }
 }
@@ -287,20 +247,6 @@ async function writesSharedData(asked: AddOptions, existing: ServiceConfig | und
   const question = sharedDataQuestion(asked.unit.join(" or "))
   if (!hasTerminal()) throw usageFailure(`${question} Answer with --shared-data yes or --shared-data no`)
   return askYesOrNo(question)
-}
-
-const databaseUnit =
-  /^(postgres(ql)?|patroni|mysqld?|mariadb|mongod(b)?|(redis|valkey)(-server)?|mssql-server)(-?[\d.]+|@.*)?(\.service)?$/
-
-/** Each node would have a database of its own, and a failover would switch clients between them. */
-function refuseDatabases(name: string, units: readonly string[]): void {
-  const unit = units.find((each) => databaseUnit.test(each))
-  if (unit === undefined) return
-  throw failure(
-    `${name} was not added, because ${unit} is a database, and nothing would replicate it: after a failover, clients would see other data.\n` +
-      `For PostgreSQL, use quorumbeat service add ${name} --ip ADDRESS --postgresql DIR. For other databases, see docs/how-to/set-up/redis-drbd.md.\n` +
-      "If it replicates by itself, or its data does not matter, add --force.",
-  )
 }
 
 /** Undefined if a node has data. A mistyped directory has none, so a script must ask for a new database. */
@@ -323,28 +269,28 @@ async function creationRisk(
 }
 
 /** The gate fences addresses only, so a program without one needs more, whatever it writes. */
-async function fenced(
+async function proofFor(
   planned: (keys: NewService["keys"]) => Plan,
   asked: AddOptions,
   existing: ServiceConfig | undefined,
-): Promise<Plan> {
-  if (asked.ip.length > 0 && !(await writesSharedData(asked, existing))) {
-    const plan = planned({ proof: "gate" })
-    if (existing === undefined && !asked.force) refuseDatabases(plan.service.name, asked.unit)
-    return plan
-  }
+): Promise<ServiceConfig["proof"]["kind"]> {
+  if (asked.ip.length > 0 && !(await writesSharedData(asked, existing))) return "gate"
   const byDevice = planned({ proof: "operator" })
-  return gradeOf(byDevice.next, byDevice.service).word === "fence-device"
-    ? byDevice
-    : planned({ proof: "watchdog" })
+  return gradeOf(byDevice.next, byDevice.service).word === "fence-device" ? "operator" : "watchdog"
 }
 
-function notAdded(name: string, findings: readonly NodeFindings[], { ip }: AddOptions): CommandFailure {
-  const unable = unableNodes(findings, [name]).map((node) => node.name)
+/** `names` begins with the service. */
+function notAdded(
+  names: readonly string[],
+  findings: readonly NodeFindings[],
+  { ip, unit }: AddOptions,
+): CommandFailure {
+  const [name] = names
+  const unable = unableNodes(findings, names).map((node) => node.name)
   const reasons = findings.flatMap(({ node, answer }) =>
     (answer.kind === "ok" ? answer.value : [])
-      .filter(({ prevents }) => prevents.includes(name))
-      .map(({ subject, text }) => ({ node: node.name, subject, text })),
+      .filter(({ prevents }) => prevents.some((each) => names.includes(each)))
+      .map((finding) => ({ ...finding, node: node.name })),
   )
   const lines = [...Map.groupBy(reasons, ({ text }) => text)].map(
     ([text, same]) => `  on ${same.map(({ node }) => node).join(", ")}: ${text}`,
@@ -356,7 +302,10 @@ function notAdded(name: string, findings: readonly NodeFindings[], { ip }: AddOp
       : "blocking its address does not protect shared data"
   if (reasons.some(({ subject }) => subject === "watchdog"))
     lines.push(`It needs a watchdog to reset a node that cannot stop it, because ${why}.`)
-  const advice = "Fix that and repeat the command, or add --force."
+  const advice =
+    unit.length > 0 && reasons.some(({ isUngated }) => isUngated)
+      ? "Nothing was stopped. To fence it with a watchdog or a fence device instead of the gate, use --shared-data yes."
+      : "Fix that and repeat the command, or add --force."
   return failure([verdict, ...lines, advice].join("\n"))
 }
 

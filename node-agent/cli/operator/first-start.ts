@@ -1,6 +1,8 @@
 /** Waits until a service that was just added runs, and says where. */
+
 import { setTimeout as sleep } from "node:timers/promises"
-import { exitStatus, failure, print } from "../../host/output.ts"
+import { CommandFailure, exitStatus, print } from "../../host/output.ts"
+import type { NodeStatus, ServiceEntry } from "../../status/report/status.ts"
 import { whereaboutsIn } from "../../status/verdict/whereabouts.ts"
 import { freshStatus } from "../config/ordering.ts"
 
@@ -10,35 +12,92 @@ const timeout = 60_000
 const quietTime = 3_000
 /** In ms. Applies while the nodes report that they are unable to run the service. */
 const refusalTimeout = 10_000
+/** In ms. A program that rejects its configuration has exited by then, and the agent has seen its sockets. */
+const provingTime = 3_000
 
-export async function awaitStart(name: string, runtimeDirectory: string): Promise<number> {
+export class NotStarted extends CommandFailure {
+  readonly state: string
+  /** False if the service only waits, for example for a node. */
+  readonly hasFailed: boolean
+
+  constructor(name: string, state: string, hasFailed: boolean) {
+    super(
+      exitStatus.failed,
+      `${name} was added, but is not running (${state}); see quorumbeat explain ${name}`,
+    )
+    this.state = state
+    this.hasFailed = hasFailed
+  }
+}
+
+/** For a service with programs, which must also keep running for a moment. */
+export interface StartProof {
+  /** In ms, added to the timeout while a start or stop is in progress. */
+  readonly extraTime: number
+  /** Whether a program is starting or stopping on any node. */
+  readonly isChanging: () => Promise<boolean>
+  readonly runsOn: (node: string) => Promise<boolean>
+}
+
+/** Throws `NotStarted`. */
+export async function awaitStart(
+  name: string,
+  runtimeDirectory: string,
+  proof?: StartProof,
+): Promise<number> {
   const from = performance.now()
   const shown = new Set<string>()
-  for (;;) {
+  let last = { place: "", since: 0 }
+  for (; ; await sleep(200)) {
     const status = await freshStatus(runtimeDirectory)
+    const waited = performance.now() - from
     const service = status.services.find((each) => each.name === name)
     const { runs, site } = whereaboutsIn(status).find((each) => each.name === name) ?? {}
-    const where = runs === "here" ? `on ${service?.owner}` : `at site ${site}`
-    if (runs === "here" || runs === "elsewhere") print(`${name} runs ${where}`)
-    else if (runs === "maintenance") print(`${name} starts when maintenance mode ends`)
-    else {
-      const state = [service?.state ?? "unknown", service?.reason].filter(Boolean).join(": ")
-      const waited = performance.now() - from
-      const isRefused = service?.down === true && service.unable.length > 0
-      if (waited > (isRefused ? refusalTimeout : timeout) || service?.state === "failed")
-        throw failure(`${name} was added, but is not running (${state}); see quorumbeat explain ${name}`)
-      if (waited > quietTime && !isRefused && !shown.has(state)) {
-        print(`waiting for ${name} (${state})`)
-        shown.add(state)
-      }
-      await sleep(200)
-      continue
+    if (runs === "maintenance") {
+      print(`${name} starts when maintenance mode ends`)
+      return exitStatus.done
     }
-    const failed = (service?.failures ?? []).map(({ node }) => node).filter((node) => node !== service?.owner)
-    if (failed.length > 0)
-      print({
-        warning: `${name} failed on ${failed.join(", ")}, so the next failure may NOT be survived; see quorumbeat explain ${name}`,
-      })
-    return exitStatus.done
+    const owner = runs === "here" ? service?.owner : undefined
+    const place = runs === "elsewhere" ? `at site ${site}` : (owner && `on ${owner}`) || ""
+    if (place !== last.place) last = { place, since: waited }
+    let state = [service?.state ?? "unknown", service?.reason].filter(Boolean).join(": ")
+    if (place !== "") {
+      if (proof !== undefined && waited - last.since < provingTime) continue
+      if (proof === undefined || owner === undefined || (await proof.runsOn(owner))) {
+        print(`${name} runs ${place}`)
+        warnOfFailures(service)
+        return exitStatus.done
+      }
+      state = `its unit has exited ${place}`
+    }
+    const isRefused = service?.down === true && service.unable.length > 0
+    const hasFailed =
+      service?.state === "failed" || (proof !== undefined && hasFailedEverywhere(service, status))
+    const isBusy =
+      runs === "unknown" ||
+      ["starting", "stopping"].includes(service?.state ?? "") ||
+      (waited > timeout && (await proof?.isChanging()))
+    const limit = timeout + (isBusy ? (proof?.extraTime ?? 0) : 0)
+    if (hasFailed || waited > (isRefused ? refusalTimeout : limit))
+      throw new NotStarted(name, state, hasFailed || isRefused || place !== "" || !!service?.failures.length)
+    if (waited > quietTime && !isRefused && !shown.has(state)) {
+      print(`waiting for ${name} (${state})`)
+      shown.add(state)
+    }
   }
+}
+
+function hasFailedEverywhere(service: ServiceEntry | undefined, { ring }: NodeStatus): boolean {
+  if (service === undefined || service.failures.length === 0) return false
+  const tried = [...service.failures, ...service.unable].map(({ node }) => node)
+  return ring?.members.every((member) => tried.includes(member)) === true
+}
+
+function warnOfFailures(service: ServiceEntry | undefined): void {
+  const { name, owner, failures = [] } = service ?? {}
+  const failed = failures.map(({ node }) => node).filter((node) => node !== owner)
+  if (failed.length > 0)
+    print({
+      warning: `${name} failed on ${failed.join(", ")}, so the next failure may NOT be survived; see quorumbeat explain ${name}`,
+    })
 }

@@ -3,6 +3,7 @@
 import type { StatusAnswer } from "../../status/report/answer.ts"
 import { doubtBetweenSites } from "../../status/verdict/links.ts"
 import { joinedProblems } from "../../status/verdict/problems/joined.ts"
+import { dataCaveat } from "../../status/verdict/services/local-data.ts"
 import { siteLossLines } from "../../status/verdict/site-loss.ts"
 import { judge, type ProblemLine, type Verdict } from "../../status/verdict/verdict.ts"
 import { elsewhereLines, standbyLines, standbysIn } from "../../status/verdict/whereabouts.ts"
@@ -21,7 +22,12 @@ export function headline(answer: StatusAnswer, detail: "summary" | "all" = "summ
   const faults = detail === "all" ? verdict.faults : joinedProblems(verdict.faults)
   // A failure that the configuration does not cover is no alarm.
   const isByDesign = verdict.limits.length > 0 && verdict.threats.length + verdict.site_loss.length === 0
-  const outcome = isByDesign ? next.text : paintState(next.outcome, next.text)
+  const caveat = next.outcome === "survived" ? dataCaveat(answer) : ""
+  const painted =
+    caveat === ""
+      ? paintState(next.outcome, next.text)
+      : paint("warning", next.text.replace("survived", `survived${caveat}`))
+  const outcome = isByDesign ? next.text : painted
   const standbys =
     verdict.standby_site.length === 0 ? [] : standbysIn(answer.status, doubtBetweenSites(answer))
   return [
@@ -34,7 +40,12 @@ export function headline(answer: StatusAnswer, detail: "summary" | "all" = "summ
     ...labelled("services", servicesLines(answer.status, verdict)),
     ...labelled(paint("warning", "faults"), faults.flatMap(withFix)),
     ...labelled("standby site", standbyLines(standbys, paint("bad", "NOT READY"))),
-    ...labelled("next failure", [outcome, ...verdict.threats.flatMap(withFix), ...next.details]),
+    ...labelled("next failure", [
+      outcome,
+      ...verdict.threats.flatMap(withFix),
+      ...next.details,
+      ...(next.data ?? []).flatMap(withFix),
+    ]),
     ...labelled("site loss", siteLossLines(answer.status, verdict, paintState).flatMap(withFix)),
     "",
   ]

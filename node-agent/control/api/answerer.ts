@@ -47,6 +47,7 @@ export function answerersOf(parts: Parts): (from: NodeId) => Answerer {
     preflight: (question) => preflight.answer(from, question, active.current.config, node.id),
     receivers: async (question) =>
       api.receivers?.answer({ ...question, from }) ?? { error: "this node does not page" },
+    localData: (service) => api.localData?.here(service),
     leave: () => {
       log("info", "stop-requested", { by: from })
       services.guards.release()

@@ -40,6 +40,7 @@ import type { FromControl, StatusReport } from "../messages.ts"
 import type { RunningConfiguration } from "../own-file.ts"
 import type { NodeReceivers } from "../receivers/node-receivers.ts"
 import { receiverRequestSchema } from "../receivers/requests.ts"
+import type { LocalDataWatch } from "../services/local-data.ts"
 import { statusDelay } from "../status/reporter.ts"
 import { parseCommand } from "./command-schema.ts"
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "./instance-requests.ts"
@@ -105,6 +106,9 @@ export class LocalApi {
     undefined
   /** Called when a `service cleanup` that was given on this node has been accepted. */
   cleanedUp: (service: ServiceName) => void = () => undefined
+  localData: LocalDataWatch | undefined
+  /** The changes whose removed services and clones may still be stopping. */
+  unsettledChanges = 0
   /** Reads this node's history. */
   historySince: (from: WallTime) => Promise<readonly HistoryEntry[]> = async () => []
   /** Reports a request that failed because of an internal error. */
@@ -285,6 +289,8 @@ export class LocalApi {
       virtual_ips: virtualIps.length > 0 ? virtualIps : undefined,
       unbound_health_ports: unbound.length > 0 ? unbound : undefined,
       drop_ins_pending: this.areDropInsPending() || undefined,
+      stops_pending: this.unsettledChanges > 0 || undefined,
+      ...this.localData?.status,
       successor_runs: this.successorRuns(status),
     }
   }

@@ -4,6 +4,7 @@
  * Each run is an operation, so the next control process finds and kills one that hangs. The records have
  * their own directory, because no service has to wait for that.
  */
+
 import { randomUUID } from "node:crypto"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -16,6 +17,7 @@ import { checksOn, noRuns, withRun } from "../../core/service/checks/runs.ts"
 import { removeQuietly } from "../../host/files/replace.ts"
 import { monotonicNow, wallNow } from "../../host/kernel/clock.ts"
 import { bootId } from "../../host/kernel/machine-identity.ts"
+import { BackgroundGroups } from "../../host/programs/background.ts"
 import { endLeftovers, endLeftoversOf } from "../../host/programs/leftovers.ts"
 import { runOperation } from "../../host/programs/operation.ts"
 import { statusOf } from "../../host/programs/outcome.ts"
@@ -82,6 +84,7 @@ class CheckRunner {
   readonly #directory: string
   readonly #options: Options
   readonly #aborter = new AbortController()
+  readonly #background = new BackgroundGroups()
   #account: Account | undefined
   /** Processes of an earlier run may still exist. */
   #mayLinger = true
@@ -157,6 +160,7 @@ class CheckRunner {
           QUORUMBEAT_CHECK: name,
         },
         isBare: user !== undefined,
+        background: this.#background,
         deadline: undefined,
         output,
         timeLimit: timeout,

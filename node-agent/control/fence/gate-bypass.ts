@@ -25,6 +25,12 @@ const checksPerSearch = 60
 
 const socketNames = { packet: "a packet socket", xdp: "an XDP socket", dhcp: "a DHCP server socket" }
 
+/** What the agent would find after a start, judged by the service's units as they run now (SPEC GB2.4). */
+export function expectedBypass(service: ServiceConfig): Promise<Obstacle | undefined> {
+  // No process has the lease file of this directory, so only the units' control groups are searched.
+  return new GateBypass(service, "/nonexistent", () => undefined).lookOnce()
+}
+
 export class GateBypass {
   readonly #service: ServiceConfig
   readonly #marks: ProcessMarks
@@ -60,6 +66,11 @@ export class GateBypass {
       cause: "ungated-socket",
       detail: `${program} uses ${socketNames[socket]}, which the gate cannot fence`,
     }
+  }
+
+  async lookOnce(): Promise<Obstacle | undefined> {
+    this.#user = await this.#search()
+    return this.obstacle()
   }
 
   /** Checks the running service now, and then periodically. */

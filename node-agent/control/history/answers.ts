@@ -42,6 +42,7 @@ export interface Answerer {
   readonly clients: (question: ClientQuestion) => Promise<object>
   readonly forwarded: (question: ForwardingQuestion) => Promise<object>
   readonly receivers: (question: ReceiverQuestion) => Promise<object>
+  readonly localData?: (service: string) => Promise<object> | undefined
   /** Stops the agent, as SIGTERM does. */
   readonly leave: () => void
   readonly isRehearsing: () => Promise<boolean>
@@ -83,6 +84,8 @@ const questionSchema = v.variant("kind", [
   v.object({ kind: v.literal("leave") }),
   // The other cluster managers that run on the machine, for `quorumbeat import apply`.
   v.object({ kind: v.literal("managers") }),
+  // The data that the service's units keep on this machine, as a `FoundData`.
+  v.object({ kind: v.literal("local-data"), service: v.string() }),
   // Tests the path to a machine that is joining.
   probeQuestion,
   instanceRequestSchema,
@@ -108,7 +111,7 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   if (question.output.kind === "doctor")
     return asciiJson(parseJson(await doctor(question.output.only)) ?? noAnswer)
   if (question.output.kind === "instance") return asciiJson(answerer.instance(question.output))
-  if (question.output.kind === "preflight" || question.output.kind === "disable-unit")
+  if (v.is(v.union(preflightQuestions), question.output))
     return asciiJson(await answerer.preflight(question.output))
   if (question.output.kind === "command-part" || question.output.kind === "command-run")
     return asciiJson(await answerer.forwarded(question.output))
@@ -116,6 +119,8 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
     return asciiJson(await answerer.receivers(question.output))
   if (v.is(clientQuestion, question.output)) return asciiJson(await answerer.clients(question.output))
   if (question.output.kind === "packed-status") return asciiJson(packed(answerer.status()))
+  if (question.output.kind === "local-data")
+    return asciiJson((await answerer.localData?.(question.output.service)) ?? starting)
   if (question.output.kind === "leave") return asciiJson(leaveIfIdle(answerer))
   if (question.output.kind === "reach") return asciiJson(await answerer.reaches(question.output.link))
   if (question.output.kind === "ticket") return asciiJson(ticketObstacles(question.output.ticket) ?? starting)

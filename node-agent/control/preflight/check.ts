@@ -1,6 +1,11 @@
 /** Checks whether this machine could do its part of a configuration. Changes nothing. */
 
-import type { CloneConfig, ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import type {
+  CloneConfig,
+  ClusterConfig,
+  NodeConfig,
+  ServiceConfig,
+} from "../../../protocol/configuration/cluster.ts"
 import { withPointers } from "../../../protocol/configuration/kind.ts"
 import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../protocol/result.ts"
@@ -12,6 +17,7 @@ import { wrappedProblems } from "../../resources/command/wrapped.ts"
 import { anyDriverOf } from "../../resources/drivers.ts"
 import type { DataCopy, MachineCheck } from "../../resources/resource.ts"
 import { checkProblems } from "../checks/command.ts"
+import { expectedBypass } from "../fence/gate-bypass.ts"
 import { fenceProblemsHere } from "../fence/installed.ts"
 import { type PortUse, portUses } from "./ports.ts"
 
@@ -44,6 +50,10 @@ export interface MachineFinding {
   readonly slowStop?: { readonly resource: string; readonly time: number } | undefined
   /** The same for a start. Agents before 0.4.0 do not send it. */
   readonly slowStart?: MachineFinding["slowStop"]
+  /** The finding is that the data in these paths would stay behind in a failover. */
+  readonly localData?: readonly string[]
+  /** The finding is that the gate cannot fence the service. */
+  readonly isUngated?: true
   /** A warning for which `service add` refuses a new service. */
   readonly isDanger?: true
   /** The finding is about a fence device. */
@@ -68,6 +78,7 @@ export async function checkMachine(
   const fences = (config.fences ?? []).filter(({ name }) => checklist.fences.includes(name))
   const found = await Promise.all([
     ...wanted.map((service) => checkService(config, service, checklist.copies)),
+    ...services.filter((service) => wanted.includes(service)).map(checkGate),
     ...checksOn(config, self.id)
       .filter(({ name }) => checklist.checks?.includes(name))
       .map(async (check) => {
@@ -107,6 +118,15 @@ export async function checkMachine(
   return [{ level: "problem", subject: "watchdog", text, prevents }, ...found.flat()]
 }
 
+async function checkGate(service: ServiceConfig): Promise<readonly MachineFinding[]> {
+  const bypass = service.proof.kind === "gate" ? await expectedBypass(service) : undefined
+  if (bypass === undefined) return []
+  const { name } = service
+  return [
+    { level: "problem", subject: `service ${name}`, text: bypass.detail, prevents: [name], isUngated: true },
+  ]
+}
+
 export async function checkService(
   config: ClusterConfig,
   service: CloneConfig,
@@ -115,7 +135,7 @@ export async function checkService(
   const findings: MachineFinding[] = []
   for (const resource of withPointers(service)) {
     const subject = `service ${service.name}, resource ${resource.name}`
-    const { problems, warnings, dangers, changes, enabled, slowStart, slowStop, data, copy } =
+    const { problems, warnings, dangers, changes, enabled, slowStart, slowStop, data, copy, localData } =
       await anyDriverOf(resource)
         .checkMachine(resource, service, config)
         .catch(
@@ -135,7 +155,8 @@ export async function checkService(
         text === slow?.warning ? { resource: resource.name, time: slow.time } : undefined
       const more = { slowStart: timeOf(slowStart), slowStop: timeOf(slowStop) }
       const danger = dangers?.includes(text) && { isDanger: true as const }
-      findings.push({ level: "warning", subject, text, prevents: [], ...more, ...danger })
+      const kept = text === localData?.warning && { localData: localData.paths }
+      findings.push({ level: "warning", subject, text, prevents: [], ...more, ...danger, ...kept })
     }
     if (copy && withCopies) findings.push({ level: "note", subject, text: "", prevents: [], copy })
     if (data) findings.push({ level: "problem", subject, text: data.conflict, prevents, dataId: data.id })

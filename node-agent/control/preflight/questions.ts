@@ -2,13 +2,15 @@
  * The questions with which a command has another node check a configuration before it is applied (SPEC LC25).
  * A question is one datagram, so the file travels compressed and in parts.
  */
+
 import { deflateRawSync, inflateRawSync } from "node:zlib"
 import * as v from "valibot"
-import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import type { ClusterConfig, ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import { readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
+import { EarlierUnits, type UnitAnswer, unitQuestion } from "../../resources/systemd/earlier-units.ts"
 import { disableUnit } from "../../resources/systemd/systemctl.ts"
 import { type Checklist, checkMachine, type MachineFinding } from "./check.ts"
 
@@ -20,11 +22,15 @@ const index = v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(partsMax
 export const preflightQuestions = [
   v.object({ kind: v.literal("preflight"), id: v.string(), part: index, parts: index, text: v.string() }),
   v.object({ kind: v.literal("disable-unit"), unit: v.string() }),
+  unitQuestion,
 ] as const
 export type PreflightQuestion = v.InferOutput<(typeof preflightQuestions)[number]>
 
 /** `findings` answers the last part. */
-export type PreflightAnswer = { readonly findings?: readonly MachineFinding[] } | { readonly error: string }
+export type PreflightAnswer =
+  | UnitAnswer
+  | { readonly findings?: readonly MachineFinding[] }
+  | { readonly error: string }
 
 const names = v.array(v.string())
 const requestSchema = v.object({
@@ -53,6 +59,7 @@ export function questionsFor(file: string, checklist: Checklist): readonly Prefl
 export class PreflightAnswers {
   /** The newest request of each asking node. */
   readonly #requests = new Map<NodeId, { readonly id: string; readonly texts: string[] }>()
+  readonly #units = new EarlierUnits()
 
   async answer(
     from: NodeId,
@@ -62,6 +69,7 @@ export class PreflightAnswers {
   ): Promise<PreflightAnswer> {
     try {
       if (question.kind === "disable-unit") return await disableOwnUnit(question.unit, active, self)
+      if (question.kind === "unit") return await this.#units.answer(question, resourcesOn(active, self))
       const { id, part, parts, text } = question
       const known = this.#requests.get(from)
       const { texts } = known?.id === id ? known : { texts: [] }
@@ -88,9 +96,13 @@ async function check(packed: string, own: NodeId): Promise<PreflightAnswer> {
 
 /** Only a unit that the cluster itself starts on this node. */
 async function disableOwnUnit(unit: string, active: ClusterConfig, self: NodeId): Promise<PreflightAnswer> {
-  const resources = viewOf(active, self).services.flatMap((service) => service.resources)
-  if (!resources.some((resource) => "unit" in resource && resource.unit === unit))
+  if (!resourcesOn(active, self).some((resource) => "unit" in resource && resource.unit === unit))
     return { error: `${unit} is not a resource of this node yet` }
   await disableUnit(unit)
   return {}
+}
+
+function resourcesOn(config: ClusterConfig, node: NodeId): readonly ResourceConfig[] {
+  const { services, clones } = viewOf(config, node)
+  return [...services, ...clones].flatMap(({ resources }) => resources)
 }

@@ -41,7 +41,7 @@ export function redactedEvent(event: ReportedEvent, config: ClusterConfig): Repo
 
 /** The paths of the status that have reports. Any other text is treated as a sentence. */
 const reportPath =
-  /\.(detail|output|differences|notes\.text|(pointer_faults|unreachable|instances|failed_stops)\.reason)$/
+  /\.(detail|output|differences|local_data\.error|notes\.text|(pointer_faults|unreachable|instances|failed_stops)\.reason)$/
 /** Texts about the machine and its links, which no configured program has a part in. */
 const ownPath = /^\.(host|status\.(peers|flapping|path_doubts|clock_problems|file_problems))$/
 /** The agent finds these obstacles itself. */
@@ -61,6 +61,8 @@ export function redactedStatus(answer: StatusAnswer, config: ClusterConfig): Sta
       return reportPath.test(path) ? report(value, names) : sentence(value, names)
     }
     if (typeof value !== "object" || value === null || ownPath.test(path)) return value
+    if (path === ".local_data.paths") return Object.keys(value).length === 0 ? [] : ["a local directory"]
+    if (path === ".cloned_programs.units") return ["program"]
     if (Array.isArray(value)) return value.map((each) => redacted(each, path))
     if (path === ".status.checks" && "name" in value && sendsOutput(config, value.name)) return value
     if ("detail" in value && "cause" in value && ownCauses.some((cause) => cause === value.cause))

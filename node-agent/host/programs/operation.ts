@@ -14,6 +14,7 @@
  * paused between the decision and the start therefore cannot start a service too late. Spawning may take
  * longer than a short lease, so the child itself reads the lease file for a later deadline.
  */
+
 import { spawn } from "node:child_process"
 import { closeSync, openSync, readFileSync, statSync } from "node:fs"
 import { join } from "node:path"
@@ -22,6 +23,7 @@ import { type AdjustedInstant, adjustedInstant, elapsed } from "../../../protoco
 import { createPrivateDirectory } from "../files/lease.ts"
 import { removeQuietly, replaceFileNow } from "../files/replace.ts"
 import { monotonicNow } from "../kernel/clock.ts"
+import type { BackgroundGroups } from "./background.ts"
 import { setCheckLimits } from "./bounds.ts"
 import { feed, type Limits, type Outcome, outcomeOf } from "./outcome.ts"
 import type { ProgramOutput } from "./output-file.ts"
@@ -54,6 +56,8 @@ export interface OperationOptions extends Limits {
   readonly tracking?: Tracking | undefined
   /** The processes that the program leaves stay, whatever its exit status is. */
   readonly isStatusIgnored?: boolean
+  /** Takes the processes that a health check leaves when it exits. */
+  readonly background?: BackgroundGroups
 }
 
 /** How the processes of a start can be found later (`started-processes.ts`). */
@@ -131,14 +135,18 @@ export async function runOperation(options: OperationOptions): Promise<Outcome> 
   if (child.pid !== undefined && endsGroup(options, outcome) && !(await endGroup(child.pid, grace)))
     return { kind: "not-ended" }
   forgetOperation(directory, record.id)
+  if (child.pid !== undefined) await options.background?.keep(child.pid)
   return outcome
 }
 
 /**
  * After a successful start, the remaining processes are the service. After a failed one, they are killed.
- * Those of a health check would pile up.
  */
-function endsGroup({ record: { action }, isStatusIgnored }: OperationOptions, outcome: Outcome): boolean {
+function endsGroup(
+  { record: { action }, isStatusIgnored, background }: OperationOptions,
+  outcome: Outcome,
+): boolean {
+  if (background !== undefined && outcome.kind === "exited") return false
   if (action === "check" || outcome.kind === "timed-out" || outcome.kind === "cancelled") return true
   return action !== "stop" && !isStatusIgnored && (outcome.kind !== "exited" || outcome.status !== 0)
 }

@@ -1,6 +1,9 @@
 /** Finds what prevents the cluster from running a unit on this machine, and what deserves a warning. */
-import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
+
+import type { ClusterConfig, ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import type { MachineCheck } from "../resource.ts"
+import { localDataOf, unaccepted } from "./data/local-data.ts"
+import { sharedType } from "./data/paths.ts"
 import type { SystemdResource } from "./description.ts"
 import {
   agentUnit,
@@ -68,6 +71,24 @@ export async function checkUnit(
   }
 }
 
+/** Adds the data that would stay behind. A clone does not move, so it leaves none. */
+export async function withLocalData(
+  check: MachineCheck,
+  unit: string,
+  name: string,
+  cluster: ClusterConfig,
+): Promise<MachineCheck> {
+  const service = cluster.services.find((each) => each.name === name)
+  if (service === undefined || check.problems.some((text) => text !== check.enabled?.problem)) return check
+  const found = await localDataOf(unit, cluster)
+  const paths = unaccepted(found.paths, service.localData)
+  const warnings = [...check.warnings]
+  if (found.error !== undefined) warnings.push(`cannot tell which data ${unit} keeps: ${found.error}`)
+  if (paths.length === 0) return { ...check, warnings }
+  const warning = `${unit} keeps data in ${paths.join(", ")}, which stays behind in a failover; if it may, list it in local_data of the service`
+  return { ...check, warnings: [...warnings, warning], localData: { paths, warning } }
+}
+
 function problemsOf({ Id, LoadState, Type, RemainAfterExit, ...unit }: Unit): readonly string[] {
   if (LoadState === "masked")
     return [`${Id} is masked, so it cannot be started; run \`systemctl unmask ${Id}\``]
@@ -111,9 +132,6 @@ async function leftRunning(
 
 /** systemd adds these by itself, or they are interfaces of the kernel. */
 const systemMount = /^(-|tmp|(proc|sys|dev)-.*|.*rpc_pipefs)\.mount$/
-/** Network and cluster file systems, which several nodes may mount at once. */
-const sharedType =
-  /^(fuse\.)?(nfs4?|cifs|smb3|ceph(-fuse)?|glusterfs|gfs2|ocfs2|lustre|gpfs|beegfs|afs|9p|virtiofs|sshfs|davfs|s3fs|rclone)$/
 
 /** The mounts that a start of the group makes, and that nothing unmounts (SPEC SU8). */
 export async function unmanagedMounts(

@@ -30,7 +30,7 @@ import {
   neverStarted,
   type Resource,
 } from "../resource.ts"
-import { checkUnit, unmanagedMounts } from "./check.ts"
+import { checkUnit, unmanagedMounts, withLocalData } from "./check.ts"
 import { cleanupUnit, mayHaveLeftWorkload, serviceSettings } from "./cleanup.ts"
 import { controlGroups, processesOf } from "./control-group.ts"
 import type { SystemdResource as SystemdConfig } from "./description.ts"
@@ -50,13 +50,15 @@ import { linesOf, listed, type Systemctl, systemctl, systemctlPath, type Unit } 
 export const systemdDriver: Driver<SystemdConfig> = {
   create: (config, context) => new SystemdResource(config, context),
   leaveRunning: async ({ unit }) => `systemctl enable ${unit}`,
-  async checkMachine(config, _service, { services, clones = [] }) {
+  async checkMachine(config, service, cluster) {
+    const { services, clones = [] } = cluster
     if (!canRun(systemctlPath)) return { problems: [`${systemctlPath} cannot be run`], warnings: [] }
-    return await checkUnit(
+    const check = await checkUnit(
       systemctl,
       config,
       [...services, ...clones].flatMap(({ resources }) => resources),
     )
+    return await withLocalData(check, config.unit, service.name, cluster)
   },
 }
 

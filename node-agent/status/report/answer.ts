@@ -38,10 +38,25 @@ export interface StatusAnswer {
   readonly unbound_health_ports?: readonly UnboundHealthPort[] | undefined
   /** The drop-ins of systemd units do not match this status yet (SPEC SU6.5). Otherwise left out. */
   readonly drop_ins_pending?: true | undefined
+  /** What a change has removed may still be stopping on this node. Otherwise left out. */
+  readonly stops_pending?: true | undefined
+  /** Data that a failover leaves behind, and that is not accepted (SPEC SU11). Left out if there is none. */
+  readonly local_data?: readonly LocalData[] | undefined
+  /** The units of the clones that a service needs. Left out if there are none. */
+  readonly cloned_programs?:
+    | readonly { readonly service: string; readonly units: readonly string[] }[]
+    | undefined
   /** When each service last ran on its successor. Older agents do not send it. */
   readonly successor_runs?: readonly SuccessorRun[]
   /** For running services whose addresses depend on the node. Left out if there are none. */
   readonly virtual_ips?: readonly ActiveVirtualIps[] | undefined
+}
+
+export interface LocalData {
+  readonly service: string
+  readonly paths: readonly string[]
+  /** Why the search was incomplete. */
+  readonly error?: string | undefined
 }
 
 export interface FileFault {

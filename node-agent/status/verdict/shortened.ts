@@ -18,7 +18,7 @@ export function shortened(verdict: Verdict): ReportedVerdict {
     next_failure: {
       outcome: next.outcome,
       text: cut(next.text),
-      details: firstOf(next.details.map(cut), String),
+      details: firstOf([...next.details, ...(next.data ?? []).map(({ text }) => text)].map(cut), String),
     },
     standby_site: firstOf(standby_site.map(cut), String),
   }

@@ -16,6 +16,7 @@ import { doubtBetweenSites, withLinkDoubts } from "./links.ts"
 import { nextFailureOf, unknownBecause, withLeaseWarning } from "./next-failure.ts"
 import { type ClusterFinding, problemOf } from "./problems/catalogue.ts"
 import { adviceForFlaws } from "./services/copies.ts"
+import { withDataLines } from "./services/local-data.ts"
 import { siteLossProblems } from "./site-loss.ts"
 import { threatsIn } from "./threats.ts"
 import { lostTickets, primaryDownIn, standbyLines, standbysIn, whereaboutsIn } from "./whereabouts.ts"
@@ -47,6 +48,8 @@ export interface NextFailure {
   readonly because?: string
   /** Failures that are not covered, or whose effect is unknown. `threats` has the others. */
   readonly details: readonly string[]
+  /** Data that a failover leaves behind, or of which nothing is known. Left out if there is none. */
+  readonly data?: readonly ProblemLine[]
 }
 
 export interface Verdict extends VerdictSummary {
@@ -123,7 +126,7 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
       next_failure: unknownBecause(`the forced quorum depends on ${status.forced?.node}`),
     }
   const next = withLinkDoubts(nextFailureOf(status, found), answer)
-  return { kind, state, ...found, next_failure: withLeaseWarning(next, status) }
+  return { kind, state, ...found, next_failure: withDataLines(withLeaseWarning(next, status), answer) }
 }
 
 /** All other faults of such a node follow from its removal, and their advice would mislead. */

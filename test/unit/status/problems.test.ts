@@ -113,6 +113,7 @@ const cases: { readonly [Code in ProblemCode]: Case<Code> } = {
   "check-pending": ["- n2/disk", { check: "disk", nodes: ["n2"] }],
   "start-file-faulty": ["restart-blocked n1 own", { role: "ring-key" }],
   "optional-file-faulty": ["file-unusable n1 own", { role: "alerts" }],
+  "local-data": ["- web", { paths: ["/var/lib/web"] }],
   "receivers-differ": ["receivers-differ north own", { peer: "n1" }],
   "direct-page-failing": ["receiver-failing phone own", { receiver: "phone" }],
   "node-standby": ["standby-forgotten n2 planned", {}],

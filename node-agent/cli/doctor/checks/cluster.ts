@@ -42,9 +42,13 @@ export const clusterChecks: readonly Check[] = [
     find: (machine) =>
       withAgent(machine, (agent) => {
         const { next_failure, threats, site_loss, standby_site } = judge(agent)
-        const { outcome, text, details } = next_failure
+        const { outcome, text, details, data = [] } = next_failure
         const found = [text, ...details, ...standby_site].join("; ")
-        if (outcome === "survived") return [pass(found)]
+        if (outcome === "survived")
+          return [
+            pass(found),
+            ...data.map((line) => (line.fix === undefined ? pass(line.text) : warn(line.text, line.fix))),
+          ]
         const problems = warnings([...threats, ...site_loss])
         if (problems.length > 0)
           return [...problems, ...doubtsIn(agent.status).map((doubt) => unknown(doubt, seeStatus))]

@@ -8,6 +8,7 @@ import { conditionOfState } from "../../../../worker/portable/dashboard/overview
 import type { StatusAnswer } from "../../report/answer.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import { joinedProblems } from "../problems/joined.ts"
+import { dataCaveat } from "../services/local-data.ts"
 import { doubtsIn } from "../threats.ts"
 import type { Verdict } from "../verdict.ts"
 import { lostTickets, standbyLines } from "../whereabouts.ts"
@@ -178,8 +179,8 @@ function leadOf(condition: Condition, facts: Facts): Lead {
 
 /** What would happen next, if nothing is wrong. */
 function promiseOf({ answer, verdict }: Facts): string | undefined {
-  const { text, outcome, because } = verdict.next_failure
-  if (outcome === "survived") return because || undefined
+  const { text, outcome, because, data = [] } = verdict.next_failure
+  if (outcome === "survived") return [because, data[0]?.text].filter(Boolean).join("; ") || undefined
   if (namesWhere(verdict, "here").length > 0)
     return because === undefined ? text : `the effect of the next failure is unknown: ${because}`
   const ready = standbyAnswers(answer, verdict).filter((each) => each.answer === "yes")
@@ -224,9 +225,12 @@ function healthyWords({ answer, status, verdict, losses, from }: Facts): string 
     return worst === "unknown" ? "" : ", but has no standby here"
   }
   const subject = namesWhere(verdict, "elsewhere").length === 0 ? "" : `${from.site} `
-  if (verdict.next_failure.outcome === "survived") return `, and ${subject}would survive the next failure`
+  if (verdict.next_failure.outcome === "survived")
+    return `, and ${subject}would survive the next failure${dataCaveat(answer)}`
   const nodes = losses.filter(({ kind }) => kind === "node").map((each) => each.answer)
-  return worstAnswer(nodes) === "yes" ? `, and ${subject}would survive the loss of any node` : ""
+  return worstAnswer(nodes) === "yes"
+    ? `, and ${subject}would survive the loss of any node${dataCaveat(answer)}`
+    : ""
 }
 
 function riskWords({ losses }: Facts): string {

@@ -1,8 +1,8 @@
-/** Problems of a node's set-up: the files of its next start, and its direct receivers. */
+/** Problems of a node's set-up: the files of its next start, its local data, and its direct receivers. */
 import { command, remedy } from "../../../../protocol/remedy.ts"
-import type { FileFault } from "../../report/answer.ts"
-import { type Detailed, entry, type OfNode, pages } from "./entry.ts"
-import { thisNode } from "./targets.ts"
+import type { FileFault, LocalData } from "../../report/answer.ts"
+import { type Detailed, entry, noIncident, type OfNode, pages } from "./entry.ts"
+import { theService, thisNode } from "./targets.ts"
 
 type OfFile = OfNode & Detailed & Pick<FileFault, "role" | "file">
 
@@ -33,6 +33,19 @@ export const setupProblems = {
     text: ({ node, detail }) => `${node} cannot use ${detail}`,
     fix: ({ node, role }) => `On ${node}, ${repairs[role]}.`,
     paging: pages("file-unusable", thisNode),
+  }),
+  "local-data": entry<LocalData>({
+    means: "A unit keeps data on its node's own disk. This is only listed under `next failure`.",
+    severity: "warning",
+    text: ({ service, paths, error }) =>
+      paths.length === 0
+        ? `it is unknown which data ${service} keeps: ${error}`
+        : `the data of ${service} in ${paths.join(", ")} stays behind in a failover`,
+    fix: ({ service, paths }) =>
+      paths.length === 0
+        ? "Correct that cause, or list the data in local_data of the service."
+        : remedy`Put it on shared or replicated storage, or accept that: ${command(`quorumbeat service add ${service} --accept-local-data`)}`,
+    paging: noIncident("because it does not degrade the status", theService),
   }),
   "receivers-differ": entry<OfNode & Detailed & { peer: string }>({
     means: "Two nodes cannot pass their alert receivers to each other.",

@@ -1,0 +1,218 @@
+/**
+ * Hands units over to the cluster. If their first start fails, the service is removed again, and each node
+ * starts what it ran before (SPEC SU12).
+ */
+import { setTimeout as sleep } from "node:timers/promises"
+import type { ClusterConfig, ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { defaultPaths } from "../../../../protocol/default-paths.ts"
+import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
+import { pollUntil } from "../../../host/kernel/waiting/poll.ts"
+import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
+import { expectedFailure, failure, print } from "../../../host/output.ts"
+import { EarlierUnits, type UnitAnswer, type UnitQuestion } from "../../../resources/systemd/earlier-units.ts"
+import { unitNames } from "../../../resources/systemd/group.ts"
+import type { StatusAnswer } from "../../../status/report/answer.ts"
+import { fetchStatus } from "../../agent-client.ts"
+import { applyText } from "../../config/apply.ts"
+import { withoutService, withVersion } from "../../config/text/cluster-text.ts"
+import { askNode } from "../../questions.ts"
+import { awaitStart, NotStarted } from "../first-start.ts"
+import { currentFile } from "../services.ts"
+
+export interface Addition {
+  readonly name: string
+  /** The service, and then its clone if it has one. */
+  readonly added: readonly string[]
+  readonly next: ClusterConfig
+  /** The file without and with the service. */
+  readonly before: string
+  readonly after: string
+  readonly isForced: boolean
+  readonly runtimeDirectory: string
+}
+
+/** In ms. */
+const pollInterval = 300
+/** In ms. systemd calls a simple unit active before its program has read its configuration. */
+const restoredFor = 1_000
+
+export class Adoption {
+  readonly #addition: Addition
+  readonly #resources: readonly ResourceConfig[]
+  readonly #here = new EarlierUnits()
+  /** The units that ran before. With an `error`, that is not known. */
+  readonly #earlier: { readonly node: string; readonly unit: string; readonly error?: string }[] = []
+
+  constructor(addition: Addition) {
+    const { services, clones = [] } = addition.next
+    this.#addition = addition
+    this.#resources = [...services, ...clones].flatMap(({ name, resources }) =>
+      addition.added.includes(name) ? resources : [],
+    )
+  }
+
+  /** The nodes that ran a unit before. */
+  get earlierNodes(): readonly string[] {
+    return [...new Set(this.#earlier.flatMap(({ node, error }) => (error === undefined ? node : [])))]
+  }
+
+  /** Call right before the change. Throws if the agents would stop the units, and start them nowhere. */
+  async prepare(): Promise<void> {
+    const { name, next, isForced } = this.#addition
+    for (const { name: node } of next.nodes)
+      for (const unit of unitNames(this.#resources)) {
+        const answer = await this.#ask(node, "note", unit)
+        if (answer.kind === "error") this.#earlier.push({ node, unit, error: answer.error })
+        else if (answer.value.state === "running") this.#earlier.push({ node, unit })
+      }
+    if (isForced || this.earlierNodes.length === 0) return
+    const reasons = await Promise.all(next.nodes.map((node) => this.#whyNotOn(node.name)))
+    if (!reasons.includes(undefined))
+      throw failure(`${name} was not added, because no node would start it: ${reasons.join("; ")}`)
+  }
+
+  /** Resolves when the service runs, or has to wait for the end of maintenance. */
+  async complete(): Promise<void> {
+    const { name, runtimeDirectory, isForced } = this.#addition
+    try {
+      await awaitStart(name, runtimeDirectory, {
+        extraTime: this.#time,
+        isChanging: () => this.#isChanging(),
+        runsOn: (node) => this.#runsOn(node),
+      })
+    } catch (cause) {
+      if (!(cause instanceof NotStarted)) throw cause
+      // The failures of a clone are not those of its service.
+      const hasFailed = cause.hasFailed || this.#addition.added.length > 1
+      if (this.earlierNodes.length === 0 && (isForced || !hasFailed)) throw cause
+      print(`${name} does not start, so it is removed again`)
+      const lines = await this.#putBack(cause)
+      throw failure(
+        [`${name} was not added, because its first start failed (${cause.state})`, ...lines].join("\n"),
+      )
+    }
+  }
+
+  /** In ms: what a stop and a start may take. */
+  get #time(): number {
+    return this.#resources.reduce((sum, { startTimeout, stopTimeout }) => sum + startTimeout + stopTimeout, 0)
+  }
+
+  async #whyNotOn(node: string): Promise<string | undefined> {
+    const { name, next } = this.#addition
+    const answer = await this.#statusOf(node)
+    if (answer.kind === "error") return answer.error
+    const { status, host } = answer.value
+    if (status.node.standby) return `${node} is in standby`
+    const isGated = next.services.some((service) => service.name === name && service.proof.kind === "gate")
+    return isGated && host.gate.kind === "missing" ? `${node} has no gate (${host.gate.reason})` : undefined
+  }
+
+  /** The agent's next monitor may be seconds away. For a node that cannot be asked, its status holds. */
+  async #runsOn(node: string): Promise<boolean> {
+    for (const unit of unitNames(this.#resources)) {
+      const answer = await this.#ask(node, "look", unit)
+      if (answer.kind === "ok" && answer.value.state !== "running") return false
+    }
+    return true
+  }
+
+  async #isChanging(): Promise<boolean> {
+    for (const { name } of this.#addition.next.nodes)
+      for (const unit of unitNames(this.#resources)) {
+        const answer = await this.#ask(name, "look", unit)
+        if (answer.kind === "ok" && answer.value.state === "changing") return true
+      }
+    return false
+  }
+
+  /** Returns what has become of each unit. */
+  async #putBack({ message }: NotStarted): Promise<readonly string[]> {
+    await this.#remove().catch((cause) => {
+      const commands = this.#addition.added.map((name) => `quorumbeat service remove ${name}`).join(" and ")
+      const starts = this.#earlier.map(
+        ({ node, unit, error }) => `, then start ${unit} on ${node}${error ? " if it ran there" : ""}`,
+      )
+      throw failure(
+        `${message}\nIt could not be removed: ${expectedFailure(cause).message}\nRun ${commands}${starts.join("")}`,
+      )
+    })
+    const byNode = [...Map.groupBy(this.#earlier, ({ node }) => node)].map(async ([node, units]) => {
+      const lines: string[] = []
+      for (const { unit, error } of units) {
+        const reason = error ?? (await this.#restore(node, unit))
+        const advice = `${error === undefined ? "Run there" : "If it ran there"}: systemctl start ${unit}`
+        lines.push(
+          reason === undefined
+            ? `${unit} runs on ${node} again`
+            : `NOT RESTORED: ${unit} on ${node} (${reason}). ${advice}`,
+        )
+      }
+      return lines
+    })
+    return (await waitingFor("the units to start again", () => Promise.all(byNode))).flat()
+  }
+
+  /** The earlier file also takes back a new watchdog and longer timings, but would undo another's change. */
+  async #remove(): Promise<void> {
+    const { added, before, after, runtimeDirectory } = this.#addition
+    const { text: current, active } = await currentFile(runtimeDirectory)
+    const version = active.version + 1
+    const apply = (text: string): Promise<number> =>
+      applyText({ text, file: defaultPaths.config, runtimeDirectory, findings: [] }, { yes: true })
+    const removeOnly = () => apply(added.reduce((text, name) => withoutService(text, name, version), current))
+    if (withVersion(current, version) === withVersion(after, version))
+      await apply(withVersion(before, version)).catch(removeOnly)
+    else await removeOnly()
+  }
+
+  /** Returns the reason of a failure. */
+  async #restore(node: string, unit: string): Promise<string | undefined> {
+    const holdsUnits = (answer: Result<StatusAnswer, string>): boolean => {
+      if (answer.kind === "error") return false
+      const { status, drop_ins_pending, stops_pending } = answer.value
+      return (
+        drop_ins_pending ?? stops_pending ?? status.services.some(({ name }) => name === this.#addition.name)
+      )
+    }
+    const last = await pollUntil(
+      () => this.#statusOf(node),
+      (answer) => !holdsUnits(answer),
+      this.#time,
+      pollInterval,
+    )
+    if (holdsUnits(last)) return "the agent has not released it"
+    const restore = () => this.#ask(node, "restore", unit)
+    await pollUntil(
+      restore,
+      (answer) => answer.kind === "error" || answer.value.state !== "changing",
+      this.#time,
+      pollInterval,
+    )
+    await sleep(restoredFor)
+    const answer = await restore()
+    if (answer.kind === "error") return answer.error
+    return answer.value.state === "running" ? undefined : `it does not start; see journalctl -u ${unit}`
+  }
+
+  async #statusOf(node: string): Promise<Result<StatusAnswer, string>> {
+    const { runtimeDirectory } = this.#addition
+    const own = await fetchStatus(runtimeDirectory, "often")
+    const peer = own.status.peers.find(({ name }) => name === node)
+    return peer === undefined ? ok(own) : askNode<StatusAnswer>(runtimeDirectory, peer, { kind: "status" })
+  }
+
+  async #ask(node: string, verb: UnitQuestion["verb"], unit: string): Promise<Result<UnitAnswer, string>> {
+    const { runtimeDirectory, next } = this.#addition
+    const question = { kind: "unit", verb, unit } as const
+    const peer = (await fetchStatus(runtimeDirectory)).status.peers.find(({ name }) => name === node)
+    if (peer !== undefined) return askNode<UnitAnswer>(runtimeDirectory, peer, question)
+    const others = next.services
+      .flatMap(({ resources }) => resources)
+      .filter((each) => !this.#resources.includes(each))
+    return waitingFor(`systemd to show ${unit}`, () => this.#here.answer(question, others)).then(
+      ok,
+      (cause) => err(reasonOf(cause)),
+    )
+  }
+}

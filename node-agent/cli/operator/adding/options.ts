@@ -1,0 +1,44 @@
+/** The options of `quorumbeat service add`. */
+
+import { agentOption } from "../../agent-client.ts"
+import type { Options, Values } from "../../command-line/description.ts"
+import { confirmation } from "../action.ts"
+
+export const options = {
+  ip: {
+    value: "ADDRESS",
+    multiple: true,
+    about:
+      "virtual IP with its prefix length. For different subnets, a list with an address for each site or " +
+      "node, for example north=10.1.0.50/24,south=10.2.0.50/24. Can be repeated",
+  },
+  device: { value: "NAME", about: "interface for the address (default: the one whose network contains it)" },
+  unit: {
+    value: "UNIT",
+    multiple: true,
+    about: "systemd unit, started after the addresses. Can be repeated",
+  },
+  "shared-data": {
+    value: ["yes", "no"],
+    about:
+      "whether the unit writes to anything that another node also uses, such as a shared disk, NFS or a " +
+      "remote database. Asked on a terminal",
+  },
+  "every-node": {
+    about: "run the units on every node, and give the address to one on which they run, as with keepalived",
+  },
+  "accept-local-data": {
+    about:
+      "accept that the data which the units keep on a node stays there in a failover. Also for an existing service. Asked on a terminal",
+  },
+  postgresql: { value: "DIR", about: "data directory of PostgreSQL, which gets a replica on each node" },
+  create: { about: "with --postgresql: create an empty database if no node has one in DIR" },
+  force: {
+    about:
+      "add the service although a node cannot run it, another machine has its address, or its unit is a database",
+  },
+  ...confirmation,
+  ...agentOption,
+} as const satisfies Options
+
+export type AddOptions = Values<typeof options>
