@@ -6,6 +6,7 @@ import type { NodeReport } from "../../control/history/answers.ts"
 import { CommandFailure, exitStatus, failure, print, usageFailure } from "../../host/output.ts"
 import { type Survey, type Trip, tripsOf } from "../../status/preview/rehearsal.ts"
 import type { StatusAnswer } from "../../status/report/answer.ts"
+import { dataLines } from "../../status/verdict/services/local-data.ts"
 import { duration } from "../../status/verdict/words.ts"
 import {
   agentOption,
@@ -83,7 +84,12 @@ your preferences, also when it is interrupted.`,
             )
           : exitStatus[report.outcome === "planned" ? "done" : "failed"]
       noteChange(yes && report.outcome !== "refused")
-      show(report, () => closingLines(report))
+      const moved = report.trips.flatMap(({ service, moves_along }) => [service, ...moves_along])
+      const warnings = dataLines(survey.own, moved).map(({ text }) => `warning: ${text}`)
+      show({ ...report, ...(warnings.length > 0 && { warnings }) }, () => [
+        ...closingLines(report),
+        ...warnings,
+      ])
       return status
     } finally {
       release?.()

@@ -17,8 +17,8 @@ const daemons = [
   { name: "nginx", unit: "nginx", port: 80 },
   { name: "haproxy", unit: "haproxy", port: 8080 },
   { name: "bind9", unit: "named", port: 53 },
-  { name: "mosquitto", unit: "mosquitto", port: 1883 },
-  { name: "redis-server", unit: "redis-server", port: 6379 },
+  { name: "mosquitto", unit: "mosquitto", port: 1883, data: "/var/lib/mosquitto" },
+  { name: "redis-server", unit: "redis-server", port: 6379, data: "/var/lib/redis" },
 ].map((each, index) => ({ ...each, address: `10.0.0.${50 + index}` }))
 const units = daemons.map(({ unit }) => unit).join(" ")
 
@@ -90,11 +90,14 @@ async function moveAll(to: Container): Promise<void> {
 
 describe("Debian's daemons", () => {
   step(
-    "[SU7] are added without a warning about units, also by an alias, and the command can be repeated",
+    "[SU7] [SU11] are added with a warning only about data, also by an alias, and the command can be repeated",
     async () => {
-      for (const { name, address } of daemons) {
+      for (const { name, address, data } of daemons) {
         const command = `${add(name, address)} ${name === "redis-server" ? "--force" : ""}`
-        expect(await a1.must(command)).not.toMatch(name === "redis-server" ? /warning: on/ : /warning/)
+        const output = await a1.must(command)
+        const aboutData = /warning: the data of \S+ in (.*) stays behind/
+        expect(aboutData.exec(output)?.[1], name).toBe(data)
+        expect(output.replace(aboutData, "")).not.toMatch(name === "redis-server" ? /warning: on/ : /warning/)
         expect(await a1.must(command)).toContain("already exists with these settings")
       }
       expect(await a1.must("cat /etc/quorumbeat/cluster.toml")).toContain(

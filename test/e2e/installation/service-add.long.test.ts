@@ -38,9 +38,9 @@ function states(verb: "is-active" | "is-enabled", unit: string): Promise<readonl
   )
 }
 
-async function installEnabled(unit: string): Promise<void> {
+async function installEnabled(unit: string, text = sleeper): Promise<void> {
   for (const node of [a1, a2]) {
-    node.write(`/etc/systemd/system/${unit}.service`, sleeper)
+    node.write(`/etc/systemd/system/${unit}.service`, text)
     await node.must(`systemctl enable --now ${unit}`)
   }
 }
@@ -104,7 +104,9 @@ describe("nothing changes", () => {
 
   it("for a database as a unit without shared data", async () => {
     const command = `${add} pg --ip 10.0.0.53/24 --unit postgresql --shared-data no --yes`
-    expect(await refused(command, 1)).toMatch(/postgresql is a database.*--postgresql DIR/s)
+    expect(await refused(command, 1)).toMatch(
+      /postgresql is a database.*--postgresql DIR.*by itself[^.]*--every-node/s,
+    )
   })
 
   it.each(["[y/n] ", "[Y/n] "])("after Ctrl-C at the question that ends with %s", async (question) => {
@@ -199,6 +201,121 @@ it("a start that failed on the first node is named", async () => {
   )
   await a1.must("quorumbeat service remove half --yes")
 })
+
+const withCommand = (lines: string): string => sleeper.replace("/bin/sleep infinity", lines)
+const adding = (unit: string): string => `${add} ${unit} --ip 10.0.0.55/24 --unit ${unit} --shared-data no`
+
+describe("[SU11] a unit with data of its own", { timeout: 300_000 }, () => {
+  const paths = "/srv/notes, /var/lib/notes"
+  const pids = () => Promise.all([a1, a2].map((node) => node.must("systemctl show -p MainPID notes")))
+
+  it("is not added if the operator does not accept that the data stays behind", async () => {
+    const open = "3>>/srv/notes/list 4>>/var/log/notes 5>/srv/notes.pid"
+    await installEnabled(
+      "notes",
+      withCommand(`/bin/sh -c "mkdir -p /srv/notes; exec sleep infinity ${open}"\nStateDirectory=notes`),
+    )
+    const before = [await configuration(), await pids()]
+    const terminal = a1.atTerminal(adding("notes"))
+    await terminal.answer("every node? [y/n] ", "n")
+    await terminal.answer("stays behind? [y/n] ", "n")
+    expect(await terminal.ended).toEqual({ status: 1, output: expect.stringContaining(`data in ${paths}. `) })
+    expect([await configuration(), await pids()]).toEqual(before)
+  })
+
+  it("keeps running on every node if it replicates by itself, and the address leaves a broken copy", async () => {
+    const before = await pids()
+    const terminal = a1.atTerminal(adding("notes"))
+    await terminal.answer("every node? [y/n] ", "y")
+    await terminal.answer("[Y/n] ", "y")
+    expect(await terminal.ended).toEqual({ status: 0, output: expect.stringContaining("notes runs on a1") })
+    expect(await pids()).toEqual(before)
+    expect(await refused(`${adding("notes")} --every-node`, 0)).toContain(
+      "already exists with these settings",
+    )
+    expect(await a2.until("quorumbeat status")).toContain(
+      "notes.service: the cluster knows nothing about its data",
+    )
+    await a1.must("rm -r /srv/notes; touch /srv/notes; systemctl kill notes")
+    await a2.until("ip address | grep 10.0.0.55")
+    await a1.must(
+      "quorumbeat service remove notes --yes; quorumbeat service remove notes-all --yes; rm /srv/notes",
+    )
+    for (const node of [a1, a2])
+      await node.until("! systemctl is-active notes && ! quorumbeat status --json | grep stops_pending")
+  })
+
+  it("is added by a script where its data is, and every node warns without a change of the verdict", async () => {
+    await a2.must("systemctl start notes")
+    const warning = `the data of notes in ${paths} stays behind`
+    expect(await a1.must(`${adding("notes")} --yes`)).toContain(`warning: ${warning}`)
+    expect(await states("is-active", "notes")).toEqual(["inactive", "active"])
+    expect(await configuration()).not.toContain("local_data")
+    for (const node of [a1, a2])
+      expect(await node.until(`quorumbeat status; quorumbeat status | grep '${warning}'`)).toContain(
+        "survived, but data stays behind",
+      )
+    expect(JSON.parse(await a1.must("quorumbeat status --json")).verdict).toMatchObject({
+      state: "healthy",
+      next_failure: { outcome: "survived" },
+    })
+    for (const command of [
+      "check",
+      "rehearse notes",
+      "doctor --only next-failure",
+      "config check /etc/quorumbeat/cluster.toml --resources",
+    ])
+      expect(await a2.must(`quorumbeat ${command}`), command).toContain("/srv/notes")
+  })
+
+  it("keeps running when the data is accepted, and the warning ends", async () => {
+    const before = await pids()
+    await a1.must(`${add} notes --accept-local-data`)
+    expect(await configuration()).toMatch(/local_data = \[ ?"\/srv\/notes", "\/var\/lib\/notes"/)
+    expect(await a1.until("quorumbeat status")).not.toContain("behind")
+    expect(await refused(adding("notes"), 0)).not.toContain("warning")
+    expect(await pids()).toEqual(before)
+    await a1.must("quorumbeat service remove notes --yes")
+  })
+})
+
+it("[GB2] a unit with a socket that the gate cannot fence is refused while it still runs", async () => {
+  await installEnabled("sniffer", withCommand('/usr/bin/perl -e "socket(S, 17, 3, 0) or die; sleep"'))
+  await a1.must("systemctl stop sniffer")
+  expect(await refused(`${adding("sniffer")} --yes`, 1)).toMatch(
+    /on a2: perl uses a packet socket.*watchdog.*--shared-data yes/s,
+  )
+  expect(await states("is-active", "sniffer")).toEqual(["inactive", "active"])
+  await a2.must("systemctl stop sniffer")
+})
+
+it.each([
+  ["fails", "failing", '/bin/sleep infinity\nExecStartPre=/bin/sh -c "! ip address | grep 10.0.0.55"'],
+  [
+    "exits a moment later, after Ctrl-C",
+    "exiting",
+    '/bin/sh -c "if ip address | grep 10.0.0.55; then sleep 1; else sleep infinity; fi"',
+  ],
+])(
+  "[SU12] what ran before is put back if the first start %s",
+  { timeout: 300_000 },
+  async (_, unit, lines) => {
+    await installEnabled(unit, withCommand(lines))
+    const settings = async () => (await configuration()).replace(/^version = .*/m, "")
+    const before = await settings()
+    const terminal = a1.atTerminal(`${adding(unit)} --yes`)
+    await terminal.shows("is active")
+    if (unit === "exiting") terminal.pressCtrlC()
+    expect(await terminal.ended).toEqual({
+      status: 1,
+      output: expect.stringMatching(/first start failed.*runs on a1 again.*runs on a2 again/s),
+    })
+    expect(await settings()).toBe(before)
+    await a1.until("quorumbeat status")
+    expect(await states("is-active", unit)).toEqual(["active", "active"])
+    expect(await states("is-enabled", unit)).toEqual(["enabled", "enabled"])
+  },
+)
 
 it("a node that is down is named, and repeating the command later disables its unit", async () => {
   await installEnabled("late")

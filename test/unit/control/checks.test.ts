@@ -8,7 +8,7 @@ import { HealthChecks } from "../../../node-agent/control/checks/checks.ts"
 import type { ControlEvent } from "../../../node-agent/control/messages.ts"
 import { checkMachine } from "../../../node-agent/control/preflight/check.ts"
 import { noRuns, withRun } from "../../../node-agent/core/service/checks/runs.ts"
-import { readStat } from "../../../node-agent/host/programs/processes.ts"
+import { readStat, sendSignal } from "../../../node-agent/host/programs/processes.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { errorsOf, oneSite, type Plain, parse, service } from "../../support/config-builder.ts"
 import { clusterConfig, eventually, temporaryDirectory } from "./fixtures.ts"
@@ -90,10 +90,30 @@ test("[CK2] a run that hangs is killed with its children before the next one, ev
   expect([lines("overlaps"), lines("pids").filter(isAlive)]).toEqual([[], []])
 })
 
-test("[CK2] the background children of a run that passes are killed", async () => {
-  const { reported, lines } = running("sleep 60 & echo $! >> pids")
-  await eventually(() => lines("pids").length > 2)
-  expect([reported, lines("pids").slice(0, 2).filter(isAlive)]).toEqual([["passes"], []])
+function leaving(script: string) {
+  const check = running(script)
+  onTestFinished(async () => {
+    await check.checks.close()
+    for (const pid of check.lines("pids")) if (isAlive(pid)) sendSignal(Number(pid), "SIGKILL")
+  })
+  return check
+}
+
+test.each([0, 1])("[CK2] a program that a run restarts stays after exit status %i", async (status) => {
+  const { lines } = leaving(`echo >> runs; test -e pids || { sleep 60 & echo $! >> pids; }; exit ${status}`)
+  await eventually(() => lines("runs").length > 6)
+  expect(lines("pids").map(isAlive)).toEqual([true])
+})
+
+test("[CK2] the children that each run leaks do not pile up, and do not displace a server", async () => {
+  const serve = `bash -c 'exec 3<>/dev/udp/127.0.0.1/9; sleep 60 & echo $! >> pids'`
+  const { checks, reported, lines } = leaving(
+    `touch pids; if [ $(wc -l < pids) = 5 ]; then ${serve}; else sleep 60 & echo $! >> pids; fi`,
+  )
+  await eventually(() => lines("pids").length > 9)
+  await checks.close()
+  expect([reported, isAlive(lines("pids")[5])]).toEqual([["passes"], true])
+  expect(lines("pids").filter(isAlive).length).toBeLessThanOrEqual(4)
 })
 
 test("a user is looked up once, and a slow lookup does not fail the check", { timeout: 60_000 }, async () => {

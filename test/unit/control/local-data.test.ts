@@ -7,11 +7,11 @@ import type { FoundData } from "../../../node-agent/resources/systemd/data/local
 import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { dataCaveat } from "../../../node-agent/status/verdict/services/local-data.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
-import { oneSite, parse } from "../../support/config-builder.ts"
+import { clusterConfig } from "./fixtures.ts"
 
 function configWith(keys: object = {}) {
   const resource = [{ kind: "systemd", name: "unit", unit: "notes.service" }]
-  return parse({ ...oneSite(3), service: [{ name: "notes", resource, ...keys }] })
+  return clusterConfig({ service: [{ name: "notes", resource, ...keys }] })
 }
 
 /** The first node, which finds `own` on its machine and gets `answer` from the others. */

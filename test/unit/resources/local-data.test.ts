@@ -4,13 +4,27 @@ import { join } from "node:path"
 import { expect, it } from "vitest"
 import { placeOf, writtenFiles } from "../../../node-agent/resources/systemd/data/files.ts"
 import { unaccepted } from "../../../node-agent/resources/systemd/data/local-data.ts"
-import { isWithin, mayBeData, mountPointOf, sharedMounts } from "../../../node-agent/resources/systemd/data/paths.ts"
+import {
+  isWithin,
+  mayBeData,
+  mountPointOf,
+  sharedMounts,
+} from "../../../node-agent/resources/systemd/data/paths.ts"
 import { volumesOf } from "../../../node-agent/resources/systemd/data/volumes.ts"
 import { temporaryDirectory } from "../control/fixtures.ts"
 
 it("[SU11] logs, caches and pid files are not data", () => {
   const data = ["/srv/blog/posts.db", "/var/lib/catalog", "/var/lib/mysql/ib_logfile0", "/var/lib/nginx-ui"]
-  const others = ["/var/log/a", "/opt/a/access_log", "/opt/a/a.log.1", "/opt/a/a.pid", "/home/a/.cache/b", "/run/a", "/var/tmp/a", "socket:[1]"]
+  const others = [
+    "/var/log/a",
+    "/opt/a/access_log",
+    "/opt/a/a.log.1",
+    "/opt/a/a.pid",
+    "/srv/a/.cache/b",
+    "/run/a",
+    "/var/tmp/a",
+    "socket:[1]",
+  ]
   expect([...data, ...others].filter(mayBeData)).toEqual(data)
 })
 
@@ -19,7 +33,12 @@ it("[SU11] only a file that is open for writing, and still has its name, counts"
   const at = (name: string) => join(directory, name)
   writeFileSync(at("read"), "")
   mkdirSync(at("folder"))
-  const open = [openSync(at("read"), "r"), openSync(at("folder"), "r"), openSync(at("kept"), "a"), openSync(at("gone"), "w")]
+  const open = [
+    openSync(at("read"), "r"),
+    openSync(at("folder"), "r"),
+    openSync(at("kept"), "a"),
+    openSync(at("gone"), "w"),
+  ]
   rmSync(at("gone"))
   const found = await writtenFiles(process.pid, (path) => isWithin(path, directory))
   for (const descriptor of open) closeSync(descriptor)
@@ -33,7 +52,10 @@ it("accepting a place accepts nothing of its neighbours", () => {
 
 it("[SU11] network file systems, DRBD and mount units are recognized", async () => {
   const table = join(temporaryDirectory(), "mounts")
-  writeFileSync(table, "nas:/a / nfs4 rw\nnas:/b /my\\040files nfs4 rw\n/dev/drbd0 /srv ext4 rw\n/dev/sda /var xfs rw\n")
+  writeFileSync(
+    table,
+    "nas:/a / nfs4 rw\nnas:/b /my\\040files nfs4 rw\n/dev/drbd0 /srv ext4 rw\n/dev/sda /var xfs rw\n",
+  )
   expect(await sharedMounts(table)).toEqual(["/my files", "/srv"])
   expect(mountPointOf("srv-my\\x2ddata.mount")).toBe("/srv/my-data")
 })
@@ -64,6 +86,9 @@ it.each([
   ["docker compose up", "/srv/other", []],
   ["server plain", "/srv/stack", []],
 ])("[SU11] `%s` in `%s` has the volumes %j of a mock engine", async (line, directory, volumes) => {
-  const engine = async (...words: readonly string[]) => (words[1] === "ps" ? "1\n2\n" : JSON.stringify(containers))
-  expect(await volumesOf({ unit: "a.service", words: line.split(" "), directory, pids: [] }, engine)).toEqual(volumes)
+  const engine = async (...words: readonly string[]) =>
+    words[1] === "ps" ? "1\n2\n" : JSON.stringify(containers)
+  expect(await volumesOf({ unit: "a.service", words: line.split(" "), directory, pids: [] }, engine)).toEqual(
+    volumes,
+  )
 })

@@ -52,6 +52,7 @@ const bannedCalls: readonly {
       ...[
         "node-agent/cli/config/apply.ts",
         "node-agent/cli/config/preview/preflight.ts",
+        "node-agent/cli/operator/adding/every-node.ts",
         "node-agent/cli/operator/services.ts",
       ],
       ...["node-agent/control/preflight/check.ts", "node-agent/control/services/"],

@@ -28,6 +28,8 @@ const decisions: readonly Decision[] = [
     alsoReadBy: [
       // These write the keys, or list the services that refer to another one.
       ...inAgent("cli/import/", "cli/operator/services.ts", "cli/config/apply.ts"),
+      // These find the clone that has the program of a service.
+      ...inAgent("cli/operator/adding/every-node.ts", "control/services/local-data.ts"),
       // These find the checks to run, and the services that a failed one concerns.
       ...inAgent("cli/config/preview/preflight.ts", "control/preflight/check.ts"),
       // Clients use the ports of a companion too.

@@ -90,7 +90,7 @@ export async function acceptData(name: string, runtimeDirectory: string): Promis
   const seen = (await fetchStatus(runtimeDirectory)).local_data?.find((data) => data.service === name)
   const paths = [...dataIn(findings), ...(seen?.paths ?? [])]
   if (paths.length === 0) {
-    print(`found no data of ${name} that is left to accept`)
+    print(`all data that was found for ${name} is accepted`)
     noteChange(false)
     noteConfiguration(active)
     return exitStatus.done

@@ -48,7 +48,7 @@ export async function* filesBelow(top: string, isWanted: PathFilter): AsyncGener
     }
 }
 
-/** A directory that was given to a service's user counts while it is empty: many servers save only at exit. */
+/** A directory of a service's user counts even if it is empty: many servers save only at exit. */
 export async function holdsData(directory: string, isWanted: PathFilter): Promise<boolean> {
   const found = await stat(directory).catch(missing)
   if (!found?.isDirectory()) return false
