@@ -24,7 +24,7 @@ import { refuseDuplicates, refuseUsedAddresses } from "../config/used-addresses.
 import { uninterruptedOnceCommitted } from "../interruption.ts"
 import { hasTerminal } from "./action.ts"
 import { Adoption } from "./adding/adoption.ts"
-import { cloneNameOf, cloneOf, onEveryNode } from "./adding/every-node.ts"
+import { cloneNameOf, cloneOf, describeClone, onEveryNode } from "./adding/every-node.ts"
 import {
   acceptData,
   askAboutData,
@@ -177,8 +177,7 @@ async function carryOut(
   nameUnchecked(findings, asked)
   if (adoption === undefined) await awaitStart(name, runtimeDirectory)
   else if (dataIn(findings).length > 0) await moveToData(name, adoption.earlierNodes, runtimeDirectory)
-  if (clone !== undefined)
-    print(`note: the address can go to any node that runs ${clone.name}, however old that node's data is`)
+  if (clone !== undefined) await describeClone(clone.name, runtimeDirectory)
   else if (asked.unit.length > 0) await settleData(name, service.localData ? [] : dataIn(findings), asked)
   return exitStatus.done
 }

@@ -36,7 +36,8 @@ export interface StartProof {
   readonly extraTime: number
   /** Whether a program is starting or stopping on any node. */
   readonly isChanging: () => Promise<boolean>
-  readonly runsOn: (node: string) => Promise<boolean>
+  /** Identifies the current run of the programs on a node. Undefined if one does not run. */
+  readonly runOn: (node: string) => Promise<string | undefined>
 }
 
 /** Throws `NotStarted`. */
@@ -47,7 +48,7 @@ export async function awaitStart(
 ): Promise<number> {
   const from = performance.now()
   const shown = new Set<string>()
-  let last = { place: "", since: 0 }
+  let last: { place: string; run?: string | undefined; since: number } = { place: "", since: 0 }
   for (; ; await sleep(200)) {
     const status = await freshStatus(runtimeDirectory)
     const waited = performance.now() - from
@@ -59,17 +60,20 @@ export async function awaitStart(
     }
     const owner = runs === "here" ? service?.owner : undefined
     const place = runs === "elsewhere" ? `at site ${site}` : (owner && `on ${owner}`) || ""
-    if (place !== last.place) last = { place, since: waited }
-    let state = [service?.state ?? "unknown", service?.reason].filter(Boolean).join(": ")
-    if (place !== "") {
+    const run = proof === undefined || owner === undefined ? "" : await proof.runOn(owner)
+    // The timeout applies at each restart, so that it also ends a loop of crashes.
+    const isRestarted = place === last.place && run !== last.run
+    if (place !== last.place || isRestarted) last = { place, run, since: waited }
+    if (place !== "" && run !== undefined && !isRestarted) {
       if (proof !== undefined && waited - last.since < provingTime) continue
-      if (proof === undefined || owner === undefined || (await proof.runsOn(owner))) {
-        print(`${name} runs ${place}`)
-        warnOfFailures(service)
-        return exitStatus.done
-      }
-      state = `its unit has exited ${place}`
+      print(`${name} runs ${place}`)
+      warnOfFailures(service)
+      return exitStatus.done
     }
+    const state =
+      place === ""
+        ? [service?.state ?? "unknown", service?.reason].filter(Boolean).join(": ")
+        : `its unit has exited ${place}`
     const isRefused = service?.down === true && service.unable.length > 0
     const hasFailed =
       service?.state === "failed" || (proof !== undefined && hasFailedEverywhere(service, status))

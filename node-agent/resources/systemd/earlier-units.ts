@@ -15,6 +15,8 @@ export type UnitQuestion = v.InferOutput<typeof unitQuestion>
 export interface UnitAnswer {
   /** For `look`, of the unit. Otherwise of the noted units of its group. */
   readonly state: "running" | "changing" | "stopped"
+  /** Changes with each restart of a running unit. */
+  readonly run?: string
 }
 
 export class EarlierUnits {
@@ -52,7 +54,8 @@ export class EarlierUnits {
 
   async #stateOf(ids: readonly string[]): Promise<UnitAnswer> {
     const units = await showUnits(this.#run, ids)
-    if (units.every(({ ActiveState }) => ActiveState === "active")) return { state: "running" }
+    if (units.every(({ ActiveState }) => ActiveState === "active"))
+      return { state: "running", run: units.map(({ InvocationID }) => InvocationID).join() }
     return { state: units.some((unit) => isInactive(unit) && !Number(unit.Job)) ? "stopped" : "changing" }
   }
 }

@@ -78,7 +78,7 @@ export class Adoption {
       await awaitStart(name, runtimeDirectory, {
         extraTime: this.#time,
         isChanging: () => this.#isChanging(),
-        runsOn: (node) => this.#runsOn(node),
+        runOn: (node) => this.#runOn(node),
       })
     } catch (cause) {
       if (!(cause instanceof NotStarted)) throw cause
@@ -109,12 +109,15 @@ export class Adoption {
   }
 
   /** The agent's next monitor may be seconds away. For a node that cannot be asked, its status holds. */
-  async #runsOn(node: string): Promise<boolean> {
+  async #runOn(node: string): Promise<string | undefined> {
+    let run = ""
     for (const unit of unitNames(this.#resources)) {
       const answer = await this.#ask(node, "look", unit)
-      if (answer.kind === "ok" && answer.value.state !== "running") return false
+      if (answer.kind === "error") continue
+      if (answer.value.state !== "running") return undefined
+      run += answer.value.run
     }
-    return true
+    return run
   }
 
   async #isChanging(): Promise<boolean> {
