@@ -367,8 +367,8 @@ export class Control {
   /** These parts also do their periodic work when they see a status. */
   #showEverySecond(status: StatusReport["status"]): void {
     this.#api.receivers?.see(status)
-    this.#api.localData?.see(status.services)
     this.#services.see(status)
+    this.#api.localData?.see(status.services)
     this.#shutdownOrder.see(status)
     this.#pages?.see(status, this.#problems.direct)
   }
