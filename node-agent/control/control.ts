@@ -44,6 +44,7 @@ import { NodeReceivers } from "./receivers/node-receivers.ts"
 import { ReceiverStore } from "./receivers/store.ts"
 import { Clones } from "./services/clones.ts"
 import { LocalDataWatch } from "./services/local-data.ts"
+import { NetworkProbe } from "./services/network-probe.ts"
 import { type RunnersOptions, ServiceRunners } from "./services/runners.ts"
 import { StartFiles } from "./start-files.ts"
 import { StatusBuilder } from "./status/builder.ts"
@@ -73,6 +74,7 @@ export class Control {
   readonly #hooks: Hooks
   readonly #history: History
   readonly #answererFor: ReturnType<typeof answerersOf>
+  readonly #networks: NetworkProbe
   readonly #machine: MachineWatch
   /** `undefined` if this node serves no metrics. */
   readonly #metrics: MetricsServer | undefined
@@ -170,10 +172,7 @@ export class Control {
       emit: (event) => send({ kind: "event", event }),
     }
     this.#services = this.#deriveRunners(
-      (config) =>
-        new ServiceRunners({ ...runners, config, witnessAddress: () => this.#witness.address }, (command) =>
-          this.#api.run(command),
-        ),
+      (config) => new ServiceRunners({ ...runners, config, witnessAddress: () => this.#witness.address }, (command) => this.#api.run(command)),
     )
     this.#clones = this.#deriveRunners((config) => new Clones({ ...runners, config }))
     this.#shutdownOrder = this.#derive(
@@ -258,7 +257,8 @@ export class Control {
     this.#api.noteCommand = (by, command) =>
       this.#history.beginCommand(by, commandWords(command, active.current.config), wallNow())
     const parts = { api: this.#api, services: this.#services, log: this.#log }
-    this.#answererFor = answerersOf({ ...parts, setup, active, node, send })
+    this.#networks = new NetworkProbe({ ...parts, active, node, send, witness: this.#witness })
+    this.#answererFor = answerersOf({ ...parts, networks: this.#networks, setup, active, node, send })
     this.#leftovers = endLeftovers(operationsDirectory(setup.runtimeDirectory))
   }
 
@@ -432,6 +432,8 @@ export class Control {
         return this.#clones.keep(effect.service, effect.order)
       case "look-at-service":
         return this.#services.get(effect.service)?.look()
+      case "probe-networks":
+        return void this.#networks.probe(effect.older)
       case "permit-fence":
         return this.#fences.permit(effect.operation, effect.deadline)
       case "fence-node":

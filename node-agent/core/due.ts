@@ -52,6 +52,8 @@ const table: readonly Row[] = [
   { run: tickWitness, next: nextWitnessWork },
   { run: trackTickets, next: noWakeUp },
   { run: expireVotesChanged, next: noWakeUp },
+  serviceDue.survey,
+  serviceDue.cutOff,
   serviceDue.replicas,
   serviceDue.rights,
   serviceDue.activations,

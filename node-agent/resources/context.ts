@@ -6,10 +6,8 @@
 import { join } from "node:path"
 import type { NodeConfig, ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { type AdjustedInstant, elapsed, type NodeId, type ServiceName } from "../../protocol/units.ts"
-import type { Obstacle } from "../core/step/obstacle.ts"
 import { isRenewed, leaseFilePath, renewalTimeout, rightUntil } from "../host/files/lease.ts"
 import { monotonicNow } from "../host/kernel/clock.ts"
-import type { NetworkInterface } from "../host/kernel/interface.ts"
 import { bootId } from "../host/kernel/machine-identity.ts"
 import { withCheckLimits } from "../host/programs/bounds.ts"
 import {
@@ -53,8 +51,6 @@ export interface ServiceContext {
   readonly stateAfterStop?: () => Promise<StandbyState>
   /** Set if the service is a clone. */
   readonly clone?: CloneInstance
-  /** Whether the service must leave this interface (SPEC G8.6). Left out where there are no virtual IPs. */
-  readonly isolation?: (on: NetworkInterface) => Obstacle | undefined
   /** Whether a virtual IP is the cluster's even without its mark (SPEC G8.4). Reads a file. */
   readonly isClusterAddress?: (address: string) => boolean
   /** The other nodes and the witness. Left out where there are no virtual IPs. */

@@ -13,6 +13,7 @@ import type { LogLevel, NodeEffect } from "../core/step/effects.ts"
 import type { NodeEvent } from "../core/step/events.ts"
 import { createRandom, draw, type Random } from "../core/step/random.ts"
 import { Agenda } from "./agenda.ts"
+import { findingsOf, type Interfaces, probeTimeOf } from "./control/networks.ts"
 import { persist } from "./disk.ts"
 import type { Environment, Hooks } from "./environment.ts"
 import { WorldFences } from "./fences.ts"
@@ -55,6 +56,8 @@ export class Simulator {
    * other.
    */
   wakesMax = 200
+  /** Set it before the start. Without it, the machines do not probe their networks. */
+  interfaces: Interfaces | undefined
   readonly network: Network
   readonly processors: Processors
   readonly uplink: Uplink
@@ -158,6 +161,7 @@ export class Simulator {
   }
 
   protected controlConnects(host: Host): void {
+    if (this.interfaces !== undefined) this.event(host.id, { kind: "network-probe-ready" })
     this.event(host.id, { kind: "control-connected", found: this.services.found(host) })
     this.services.stopRemoved(host)
     this.replicas.connected(host)
@@ -239,6 +243,12 @@ export class Simulator {
     })
   }
 
+  #probeNetworks(host: Host): void {
+    if (this.interfaces === undefined || !host.control) return
+    const findings = findingsOf(host, this.interfaces, this.uplink.isOpen(host))
+    this.#after(host, probeTimeOf(findings), () => this.event(host.id, { kind: "networks-probed", findings }))
+  }
+
   /** Ignores effects that only result from operator commands. */
   protected effect(host: Host, effect: NodeEffect): void {
     switch (effect.kind) {
@@ -264,6 +274,9 @@ export class Simulator {
       case "answer-question":
       case "write-lease":
         this.services.carryOut(host, effect)
+        break
+      case "probe-networks":
+        this.#probeNetworks(host)
         break
       case "replicate":
         this.replicas.carryOut(host, effect)

@@ -1,4 +1,5 @@
 /** Connects the queries of other nodes to the parts of the control process (SPEC LN13). */
+
 import type { NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
@@ -11,6 +12,7 @@ import { runDoctor } from "../history/doctor.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlSetup, FromControl } from "../messages.ts"
 import { PreflightAnswers } from "../preflight/questions.ts"
+import type { NetworkProbe } from "../services/network-probe.ts"
 import type { ServiceRunners } from "../services/runners.ts"
 import type { LocalApi } from "./local-api.ts"
 import { isRehearsing } from "./rehearsal.ts"
@@ -21,6 +23,7 @@ interface Parts {
   readonly node: Pick<NodeConfig, "id" | "name" | "site">
   readonly api: LocalApi
   readonly services: ServiceRunners
+  readonly networks: NetworkProbe
   readonly log: Log
   readonly send: (message: FromControl) => void
 }
@@ -33,7 +36,7 @@ export function answerersOf(parts: Parts): (from: NodeId) => Answerer {
     clients: api.clients,
     historySince: (since) => api.historySince(since),
     doctor: (only) => runDoctor(setup, node, only),
-    reaches: (link) => services.isolation.reaches(link),
+    reaches: (link) => parts.networks.reaches(link),
     ticketObstacles: (ticket) => {
       const { status } = api
       return status && ticketObstacles(status.status, active.current.config, ticket)

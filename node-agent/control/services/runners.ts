@@ -1,5 +1,7 @@
 /** Holds a runner for each service that may run on this node, and applies configuration changes to them. */
 
+import type { CommandResult } from "../../core/step/effects.ts"
+import type { OperatorCommand } from "../../core/step/events.ts"
 import { isSameService } from "../../../protocol/configuration/change/change.ts"
 import { hasPrograms } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type {
@@ -26,7 +28,6 @@ import type { ControlEvent } from "../messages.ts"
 import { abandonedServices, activationPath, readActivation } from "./activation-file.ts"
 import { clusterHostsOf } from "./cluster-hosts.ts"
 import { dependentsFirst, hasActiveDependent } from "./dependents.ts"
-import { Isolation, type IsolationOptions } from "./isolation.ts"
 import { PointerBudgets } from "./pointer-budget.ts"
 import { readDefinitions, writeDefinitions } from "./replaced/definitions-file.ts"
 import { OldServices } from "./replaced/old-services.ts"
@@ -49,7 +50,6 @@ export interface RunnersOptions {
 }
 
 export class ServiceRunners {
-  readonly isolation: Isolation
   readonly ports: PortWatch
   readonly oldServices: OldServices
   readonly guards: UnitGuards
@@ -63,12 +63,7 @@ export class ServiceRunners {
   #changes: Promise<void> = Promise.resolve()
   readonly #pointerBudgets = new PointerBudgets(() => this.#config)
 
-  constructor(options: RunnersOptions, command: IsolationOptions["command"]) {
-    this.isolation = new Isolation({
-      config: () => this.#config,
-      command,
-      changed: (service) => this.get(service)?.look(),
-    })
+  constructor(options: RunnersOptions, command: (command: OperatorCommand) => Promise<CommandResult | undefined>) {
     this.ports = new PortWatch({
       ...options,
       config: () => this.#config,
@@ -103,7 +98,6 @@ export class ServiceRunners {
   }
 
   see(status: NodeStatus): void {
-    this.isolation.see(status)
     this.guards.see(status)
     this.ports.see(status)
     for (const runner of this.#runners.values()) runner.see(status)
@@ -288,7 +282,6 @@ export class ServiceRunners {
       servicePointers: () =>
         viewOf(this.#config, node.id).services.find(({ name }) => name === service.name)?.pointers ?? [],
       pointerBudgets: this.#pointerBudgets,
-      isolation: (on) => this.isolation.obstacle(service.name, on),
       takenPort: () => this.ports.takenPort(service.name),
       isClusterAddress: (address) =>
         stateDirectory !== undefined && isClusterAddress(stateDirectory, address),

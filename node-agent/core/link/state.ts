@@ -113,6 +113,10 @@ export interface Link {
   relapses: number
   /** When `level` last changed. */
   since: Instant
+  /** When the last probe that was answered had been sent. */
+  answered?: Instant
+  /** The link was found down, and has answered no probe since. Unlike `level`, this has no hysteresis. */
+  isCut?: boolean
   /** Set if one of the two nodes has no spare link with this number. */
   readonly isMissing?: true
   /** Size probes: which answers are outstanding, and in how many rounds only the large one was lost. */

@@ -19,6 +19,11 @@ import {
   onFenceFailed,
   onFenceReady,
 } from "./coordinator/fencing.ts"
+import { answerCarrierRequest, forgetLostCarrier, outlastsCarrier } from "./cut-off/carrier.ts"
+import { leaveIfCutOff } from "./cut-off/handover.ts"
+import { onNetworksProbed } from "./cut-off/measure.ts"
+import { updateCutOff } from "./cut-off/state.ts"
+import { surveyNetworks } from "./cut-off/survey.ts"
 import { leave, leaveOn, nextLeaveWork } from "./departure.ts"
 import { onGateChanged } from "./gate/failure.ts"
 import { onFirewallChecked, reportSavedGate } from "./gate/saved-firewall.ts"
@@ -105,12 +110,15 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
     case "service-start-failed":
       return onServiceFailed(step, event.service, event)
     case "service-died":
+      if (outlastsCarrier(step, event)) return
       return onServiceDied(step, event)
     case "service-found":
       return onServiceFound(step, event)
     case "service-as-expected":
+      forgetLostCarrier(step.node, event.service)
       return onServiceAsExpected(step, event.service)
     case "service-looked-at":
+      answerCarrierRequest(step, event.service, event.obstacle)
       return onObstacleChecked(step, event.service, event.obstacle)
     case "service-prechecked":
       return onPrechecked(step, event.service, event.expected)
@@ -118,6 +126,10 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
       return onReachabilityChecked(step, event)
     case "pointers-checked":
       return onPointersChecked(step, event)
+    case "network-probe-ready":
+      return updateCutOff(step.node, { probe: undefined })
+    case "networks-probed":
+      return onNetworksProbed(step.node, event.findings)
     case "check-ran":
       return onCheckRan(step, event)
     case "clone-told":
@@ -173,6 +185,8 @@ function onMachineChecked(step: ServiceStep, fault: string | undefined): void {
 }
 
 export const serviceDue = {
+  survey: { run: surveyNetworks, next: noWakeUp },
+  cutOff: { run: leaveIfCutOff, next: noWakeUp },
   /** Directs the instances of services with replicas. A primary knows whom to wait for before it starts. */
   replicas: { run: driveReplicas, next: noWakeUp },
   /** A primary reports its progress several times a second, so its node needs no timer for this. */

@@ -41,6 +41,7 @@ export function startServices(
     firewall: undefined,
     isWatchdogShared: undefined,
     expectedObstacles: undefined,
+    cutOff: undefined,
     pointers: undefined,
     checks: undefined,
     leavingSince: undefined,

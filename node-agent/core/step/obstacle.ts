@@ -22,7 +22,7 @@ export const inabilities = [
   "address-in-use",
   /** The machine has the virtual IP, and the agent did not add it. */
   "own-address",
-  /** The node reaches no host through a virtual IP's interface, while another node does. */
+  /** The node is cut off from the service's clients, while another node is not (SPEC CO5). */
   "isolated",
   /** The route that comes with a virtual IP would divert the traffic to another node or to the witness. */
   "captures-route",

@@ -263,7 +263,7 @@ export class IpResource implements Resource {
     return await native()
       .then((library) => {
         const on = this.#interface(library)
-        return this.#standing(library) ?? (on && this.#routingProblem(library, on))
+        return this.#holdings.ownAddress(library) ?? (on && this.#routingProblem(library, on))
       })
       .catch(() => undefined)
   }
@@ -306,7 +306,7 @@ export class IpResource implements Resource {
 
   /** The interface that gets the address, or why there is none. */
   #place(library: Native): NetworkInterface | Obstacle {
-    const standing = this.#standing(library)
+    const standing = this.#holdings.ownAddress(library)
     if (standing !== undefined) return standing
     const on = this.#interface(library)
     if (on === undefined) return { cause: "no-interface", detail: this.#noDevice() }
@@ -323,13 +323,6 @@ export class IpResource implements Resource {
     // A standby's probes count too.
     if (this.#isIdle()) limitRate(this, on?.index, this.#rate)
     return on
-  }
-
-  #standing(library: Native): Obstacle | undefined {
-    const own = this.#holdings.ownAddress(library)
-    if (own !== undefined) return own
-    const on = this.#interface(library)
-    return on?.isRunning === true ? this.#context.isolation?.(on) : undefined
   }
 
   #heldBy(rival: string): Obstacle {
@@ -364,7 +357,7 @@ export class IpResource implements Resource {
     if (on === undefined || misnamedDevice(this.config, on) !== undefined)
       return `the address is on ${first.name} instead of ${device}`
     if (!on.isRunning) return endings.noCarrier(on.name)
-    return portProblem(library, on) ?? this.#context.isolation?.(on)?.detail
+    return portProblem(library, on)
   }
 
   #noDevice(): string {

@@ -8,6 +8,8 @@
  * - `lag` (`max_lag_ms`): it has not confirmed what the primary had that long ago. For a connected replica in
  *   the set this is normally the longer limit, so that it stays in sync while it is busy with a bulk load.
  *
+ * Neither limit applies while the fault may be that the primary is cut off (`../cut-off/`).
+ *
  * Lag is a time, not a number of bytes: the age of the oldest sample of the primary's offset that the replica
  * has not confirmed.
  *
@@ -15,10 +17,12 @@
  * keeps waiting for a node until the members have agreed on a set without it. A wrong verdict delays commits
  * or costs redundancy, but loses no acknowledged write.
  */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { defaults, wanPatience } from "../../../../protocol/configuration/profiles.ts"
 import { elapsed, type Instant, type NodeId } from "../../../../protocol/units.ts"
 import { isHeard, isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
+import { isReplicaExcused } from "../cut-off/awaited-replica.ts"
 import type { ServiceState } from "../state.ts"
 import { promotabilityOf } from "./sets.ts"
 import type { Lag, Waits } from "./state.ts"
@@ -65,6 +69,12 @@ export function lagAfter(
   const lag = age(samples[0])
   // A standstill counts only for as long as something is unconfirmed, so an idle replica does not fail.
   const isInTime = lag <= limits.lag && Math.min(lag, elapsed(movedAt, now)) <= limits.standstill
+  const since = before?.excusedSince ?? now
+  const isExcused =
+    !isInTime &&
+    isAwaited &&
+    before?.isConfirming === true &&
+    isReplicaExcused(node, service.name, id, { since, now })
 
   const firstOffset = before?.firstOffset ?? offset
   const isOpen = node.activations.get(service.name)?.phase === "running"
@@ -73,12 +83,20 @@ export function lagAfter(
   const isUnusable = isOpen && promotabilityOf(node, service, id, waits.epoch) === "unusable"
   // A replica that commits do not wait for must also reach the offset that the primary had when the measuring
   // began (`firstOffset`). Until then it may be further behind than the samples show.
-  const isConfirming = isInTime && !isUnusable && (isAwaited || highest >= firstOffset)
+  const isConfirming = (isInTime || isExcused) && !isUnusable && (isAwaited || highest >= firstOffset)
   const hasFailed = isAwaited && before?.isConfirming === true && !isConfirming
   const failures = [...(before?.failures ?? []), ...(hasFailed ? [now] : [])]
     .filter((at) => elapsed(at, now) < flappingWithin)
     .slice(-2)
-  return { samples, firstOffset, highest, movedAt, isConfirming, failures }
+  return {
+    samples,
+    firstOffset,
+    highest,
+    movedAt,
+    isConfirming,
+    failures,
+    ...(isExcused && { excusedSince: since }),
+  }
 }
 
 export function isFlapping({ failures }: Lag): boolean {

@@ -141,8 +141,9 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
   },
   isolated: {
     means:
-      "The interface for the virtual IP has a link, but the node cannot reach any host through it, while another node can.",
-    advice: "Check the VLAN of the node's switch port, and the uplink of that switch or hypervisor.",
+      "The node has lost the network of the service's clients, and another node has not. Another link keeps it in the ring.",
+    advice:
+      "Check the cable, the VLAN of the node's switch port, and the uplink of that switch or hypervisor.",
   },
   "captures-route": {
     means:

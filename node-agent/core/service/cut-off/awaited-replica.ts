@@ -1,0 +1,28 @@
+/**
+ * A primary does not drop a stalled replica until it knows which of the two is cut off (SPEC CO6). If it is the
+ * primary, that replica may be the only node that can take over.
+ */
+import { elapsed, type Instant, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
+import { hasSeveralLinks } from "../../link/links.ts"
+import type { ServiceState } from "../state.ts"
+import { unansweredBy } from "./measure.ts"
+
+/** Time in ms that writes wait for a verdict, in case the networks change too often for one. */
+const verdictTimeout = 60_000
+
+/** Whether the replica on `member`, which has been overdue from `since`, stays in the in-sync set for now. */
+export function isReplicaExcused(
+  node: ServiceState,
+  service: ServiceName,
+  member: NodeId,
+  { since, now }: { readonly since: Instant; readonly now: Instant },
+): boolean {
+  if (node.cutOff === undefined || !hasSeveralLinks(node) || !node.view?.members.includes(member))
+    return false
+  const { survey, obstacles } = node.cutOff
+  // All networks count, because DRBD may replicate over any of them.
+  const silent = unansweredBy(node, member, since)
+  if (silent.length === 0) return false
+  if (!silent.every((cut) => survey?.judged.includes(cut))) return elapsed(since, now) < verdictTimeout
+  return obstacles?.has(service) === true || survey?.verdicts?.get(service)?.isDark === true
+}
