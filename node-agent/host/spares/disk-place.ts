@@ -15,7 +15,7 @@ import { diskSlots } from "../../../protocol/configuration/spare-links.ts"
 
 /** A block size that every disk supports. */
 export const blockBytes = 4_096
-const placeBytes = 4 * blockBytes
+export const placeBytes = 4 * blockBytes
 /** One block for the header, then one place per node. */
 export const areaBytes = blockBytes + diskSlots * placeBytes
 
@@ -38,11 +38,13 @@ export interface DiskFrame {
 /** Holds the frames that this node writes: all that the other nodes may not have read yet. */
 export class PlaceWriter {
   readonly #start: number
+  readonly #room: number
   #frames: readonly (DiskFrame & { readonly at: number })[] = []
   #first = 1
 
-  /** `start` identifies this run of the process. */
-  constructor(start: number) {
+  /** `start` identifies this run of the process. The place is at most `room` bytes long. */
+  constructor(start: number, room: number = placeBytes) {
+    this.#room = room
     this.#start = start
   }
 
@@ -50,7 +52,7 @@ export class PlaceWriter {
   add(frame: DiskFrame, now: number): void {
     const frames = [...this.#frames, { ...frame, at: now }]
     let length = headerBytes + frames.reduce((sum, { bytes }) => sum + frameHeaderBytes + bytes.length, 0)
-    while (frames.length > 1 && ((frames[0]?.at ?? now) < now - keptFor || length > placeBytes)) {
+    while (frames.length > 1 && ((frames[0]?.at ?? now) < now - keptFor || length > this.#room)) {
       length -= frameHeaderBytes + (frames.shift()?.bytes.length ?? 0)
       this.#first += 1
     }
@@ -83,6 +85,13 @@ export function lengthOf(block: Buffer): number {
   return isPlace ? Math.ceil(length / blockBytes) * blockBytes : 0
 }
 
+/** Whether `block` holds a whole place with the right checksum. */
+export function isIntact(block: Buffer): boolean {
+  const end = coveredFrom + block.readUInt32BE(8)
+  if (end < headerBytes || end > block.length) return false
+  return crc32(block.subarray(coveredFrom, end)) === block.readUInt32BE(4)
+}
+
 /** Finds the new frames in another node's place. */
 export class PlaceReader {
   #hasRead = false
@@ -96,9 +105,7 @@ export class PlaceReader {
 
   /** `block` holds the whole place. A place that is being written yields nothing and is read again later. */
   take(block: Buffer): readonly DiskFrame[] {
-    const end = coveredFrom + block.readUInt32BE(8)
-    if (end < headerBytes || end > block.length) return []
-    if (crc32(block.subarray(coveredFrom, end)) !== block.readUInt32BE(4)) return []
+    if (!isIntact(block)) return []
     const start = block.readUInt32BE(12)
     const first = block.readUIntBE(16, 6)
     const count = block.readUInt16BE(22)

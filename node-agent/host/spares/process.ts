@@ -2,6 +2,7 @@
  * The process of one spare link. It is separate because a disk may hang for minutes, and a process that is
  * waiting for a disk can be neither woken nor killed. It exits when the agent is gone.
  */
+import { DiskGuard } from "./disk-guard.ts"
 import { Socket } from "node:net"
 import { reasonOf } from "../../../protocol/result.ts"
 import { loadNative } from "../kernel/native.ts"
@@ -38,6 +39,7 @@ export async function runSpareLink(setup: SpareSetup, descriptor: number): Promi
   await prepareRealtime({ scheduling: setup.scheduling, processors: [], holdLatency: false }, native)
   const agent = new Socket({ fd: descriptor })
   const tell = (message: SpareMessage) => agent.write(encodeMessage(message))
+  const guard = new DiskGuard(setup)
   let device: SpareDevice | undefined
   const failed = (reason: string): void => {
     device?.close()
@@ -53,7 +55,7 @@ export async function runSpareLink(setup: SpareSetup, descriptor: number): Promi
     try {
       if (setup.kind === "serial") device = new SerialPort(setup, options)
       else if (typeof native === "string") throw new Error(native)
-      else device = new SharedDisk(setup, options, native)
+      else device = new SharedDisk(setup, options, native, guard)
       tell({ kind: "report", report: { reason: "" } })
     } catch (cause) {
       failed(reasonOf(cause))

@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process"
 import { closeSync, constants, openSync } from "node:fs"
 import { ReadStream, WriteStream } from "node:tty"
-import { reasonOf } from "../../../protocol/result.ts"
+import { attempt, reasonOf } from "../../../protocol/result.ts"
 import { elapsed } from "../../../protocol/units.ts"
 import { monotonicNow } from "../kernel/clock.ts"
 import type { SpareSetup } from "./messages.ts"
@@ -24,6 +24,7 @@ const stuckBytes = 4_096
 export class SerialPort implements SpareDevice {
   readonly #setup: SpareSetup
   readonly #queue = new SerialQueue()
+  readonly #descriptor: number
   readonly #input: ReadStream
   readonly #output: WriteStream
   /** When the line will have sent everything written so far, in ms since the port was opened. */
@@ -44,6 +45,7 @@ export class SerialPort implements SpareDevice {
       closeSync(descriptor)
       throw cause
     }
+    this.#descriptor = descriptor
     const reader = new SerialReader(options.received)
     this.#input.on("data", (chunk: Buffer) => reader.push(chunk))
     const failed = (cause?: Error) => options.failed(cause?.message ?? "the line was closed")
@@ -60,6 +62,9 @@ export class SerialPort implements SpareDevice {
     clearTimeout(this.#timer)
     this.#input.destroy()
     this.#output.destroy()
+    // The streams reopen the device and close only their own descriptors, unless reopening failed. While one is
+    // open, Linux gives a replugged USB adapter another name.
+    attempt(() => closeSync(this.#descriptor))
   }
 
   #write(): void {

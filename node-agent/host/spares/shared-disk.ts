@@ -5,13 +5,14 @@
  * only this process hangs with it.
  */
 
+import { chunkBytes, type DiskGuard, type Medium } from "./disk-guard.ts"
 import { randomBytes } from "node:crypto"
-import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from "node:fs"
+import { closeSync, constants, statSync, openSync, readSync, writeSync } from "node:fs"
 import { attempt, codeOf } from "../../../protocol/result.ts"
 import { elapsed } from "../../../protocol/units.ts"
 import { monotonicNow } from "../kernel/clock.ts"
 import type { Native } from "../kernel/native.ts"
-import { areaBytes, blockBytes, lengthOf, PlaceReader, PlaceWriter, placeOf } from "./disk-place.ts"
+import { placeBytes, blockBytes, lengthOf, PlaceReader, PlaceWriter, placeOf } from "./disk-place.ts"
 import type { SpareSetup } from "./messages.ts"
 import type { SpareDevice, SpareDeviceOptions } from "./process.ts"
 
@@ -20,10 +21,8 @@ const pollBusy = 10
 const pollIdle = 50
 /** The ring needs the disk for this many ms after a frame that cannot wait. */
 const busyFor = 1_000
-/** Interval in ms for rereading the header, because another program may have taken over the disk. */
-const headerEvery = 1_000
-/** File systems, partitions and volumes put their signatures at the start or the end of a disk. */
-const examinedBytes = 4 * 1024 * 1024
+/** Interval in ms for looking for another program's data outside this node's place. */
+const patrolEvery = 1_000
 const seekEnd = 2
 /** The access time is the median of this many, so that a few slow ones do not count. */
 const accessesKept = 15
@@ -33,24 +32,39 @@ export class SharedDisk implements SpareDevice {
   readonly #setup: SpareSetup
   readonly #descriptor: number
   readonly #block: Buffer
-  readonly #own = new PlaceWriter(randomBytes(4).readUInt32BE())
+  readonly #guard: DiskGuard
+  readonly #medium: Medium
+  readonly #own: PlaceWriter
+  readonly #encoded = Buffer.alloc(placeBytes)
   readonly #peers: ReadonlyMap<number, PlaceReader>
   readonly #opened = monotonicNow()
   #busyUntil = 0
-  #headerAt = 0
+  #patrolledAt = 0
   #lastRead = 0
   #accesses: readonly number[] = []
   #pollTimer: NodeJS.Timeout | undefined
   #write: NodeJS.Immediate | undefined
 
   /** Throws if the disk is unusable or contains another program's data. */
-  constructor(setup: SpareSetup, options: SpareDeviceOptions, native: Native) {
+  constructor(setup: SpareSetup, options: SpareDeviceOptions, native: Native, guard: DiskGuard) {
     this.#setup = setup
     this.#options = options
     this.#peers = new Map(setup.peers.map((peer) => [peer, new PlaceReader()]))
-    this.#block = alignedBuffer(native, examinedBytes)
-    prepareDisk(setup, native, this.#block)
-    this.#descriptor = openSync(setup.device, directFlags)
+    this.#block = alignedBuffer(native, chunkBytes)
+    this.#guard = guard
+    this.#own = new PlaceWriter(randomBytes(4).readUInt32BE(), guard.room)
+    this.#descriptor = openExclusively(setup.device)
+    try {
+      this.#medium = {
+        size: sizeOf(native, this.#descriptor),
+        read: (from, length) => this.#block.subarray(0, readSync(this.#descriptor, this.#block, 0, length, from)),
+        write: (at, bytes) => writeSync(this.#descriptor, this.#block, 0, bytes.copy(this.#block), at),
+      }
+      guard.accept(this.#medium, monotonicNow())
+    } catch (cause) {
+      closeSync(this.#descriptor)
+      throw cause
+    }
     this.#schedule()
   }
 
@@ -79,13 +93,13 @@ export class SharedDisk implements SpareDevice {
 
   #writePlace(): void {
     this.#write = undefined
-    if (this.#now >= this.#headerAt + headerEvery) {
-      this.#headerAt = this.#now
-      checkHeader(this.#setup, this.#read(0, blockBytes))
+    if (this.#now >= this.#patrolledAt + patrolEvery) {
+      this.#patrolledAt = this.#now
+      this.#guard.patrol(this.#medium)
     }
-    const length = this.#own.encode(this.#block)
+    const place = this.#encoded.subarray(0, this.#own.encode(this.#encoded))
     const from = this.#now
-    writeSync(this.#descriptor, this.#block, 0, length, placeOf(this.#setup.self))
+    this.#guard.write(this.#medium, place, monotonicNow())
     this.#accesses = [...this.#accesses, this.#now - from + this.#lastRead].slice(-accessesKept)
   }
 
@@ -145,54 +159,14 @@ function alignedBuffer(native: Native, length: number): Buffer {
   return memory.subarray(from, from + length).fill(0)
 }
 
-function headerOf({ cluster }: SpareSetup): Buffer {
-  const header = Buffer.alloc(blockBytes)
-  header.write(`quorumbeat spare link, format 1\ncluster ${cluster}\n`)
-  return header
-}
-
-function checkHeader(setup: SpareSetup, found: Buffer): void {
-  if (found.equals(headerOf(setup))) return
-  const [, cluster] =
-    /^quorumbeat spare link, format \d+\ncluster (\S+)\n/.exec(found.toString("latin1")) ?? []
-  throw new Error(
-    cluster === undefined
-      ? "it contains another program's data and will not be overwritten"
-      : `it belongs to cluster ${cluster}: clear its first ${areaBytes} bytes, or use another disk`,
-  )
-}
-
-/**
- * Writes the header to an empty disk. Never overwrites data, or a disk that this machine has mounted or uses
- * as part of another device.
- */
-function prepareDisk(setup: SpareSetup, native: Native, block: Buffer): void {
-  const descriptor = openSync(setup.device, directFlags)
+/** While a block device is open like this, `mkfs`, `mount` and LVM on this machine refuse it. */
+function openExclusively(device: string): number {
   try {
-    const size = sizeOf(native, descriptor)
-    if (size < areaBytes) throw new Error(`it is too small: ${size} bytes, expected at least ${areaBytes}`)
-    const read = (from: number, length: number): Buffer =>
-      block.subarray(0, readSync(descriptor, block, 0, length, from))
-    const isEmpty = (found: Buffer): boolean => found.equals(Buffer.alloc(found.length))
-    const header = Buffer.from(read(0, blockBytes))
-    if (!isEmpty(header)) return checkHeader(setup, header)
-    const end = Math.max(0, Math.ceil((size - examinedBytes) / blockBytes) * blockBytes)
-    if (!isEmpty(read(0, examinedBytes)) || !isEmpty(read(end, examinedBytes))) {
-      // Another node may have prepared the disk in the meantime.
-      if (read(0, blockBytes).equals(headerOf(setup))) return
-      throw new Error("it contains data: use an empty disk, or wipe this one first")
-    }
-    closeSync(
-      openSync(setup.device, directFlags | (fstatSync(descriptor).isBlockDevice() ? constants.O_EXCL : 0)),
-    )
-    headerOf(setup).copy(block)
-    writeSync(descriptor, block, 0, blockBytes, 0)
+    return openSync(device, directFlags | (statSync(device).isBlockDevice() ? constants.O_EXCL : 0))
   } catch (cause) {
     throw codeOf(cause) === "EBUSY"
       ? new Error("it is already in use on this machine, for example as a file system")
       : cause
-  } finally {
-    closeSync(descriptor)
   }
 }
 

@@ -1,3 +1,4 @@
+import { DiskGuard } from "../../../../node-agent/host/spares/disk-guard.ts"
 import { closeSync, openSync, readFileSync, truncateSync, writeFileSync, writeSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -28,7 +29,7 @@ function open(
     received: (bytes: Uint8Array) => received(Buffer.from(bytes).toString("latin1", 16)),
     failed: (reason: string) => received(`failed: ${reason}`),
   }
-  return new SharedDisk({ ...setup, peers: [1, 2, 3].filter((id) => id !== self) }, options, native)
+  return new SharedDisk({ ...setup, peers: [1, 2, 3].filter((id) => id !== self) }, options, native, new DiskGuard(setup))
 }
 
 /** A datagram as far as the disk looks into it. */
