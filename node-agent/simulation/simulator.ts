@@ -12,6 +12,7 @@ import { runSoFar } from "../core/recovery/blackout.ts"
 import type { LogLevel, NodeEffect } from "../core/step/effects.ts"
 import type { NodeEvent } from "../core/step/events.ts"
 import { createRandom, draw, type Random } from "../core/step/random.ts"
+import type { OlderMember } from "../core/step/reach.ts"
 import { Agenda } from "./agenda.ts"
 import { findingsOf, type Interfaces, probeTimeOf } from "./control/networks.ts"
 import { persist } from "./disk.ts"
@@ -243,9 +244,10 @@ export class Simulator {
     })
   }
 
-  #probeNetworks(host: Host): void {
+  #probeNetworks(host: Host, older: readonly OlderMember[]): void {
     if (this.interfaces === undefined || !host.control) return
-    const findings = findingsOf(host, this.interfaces, this.uplink.isOpen(host))
+    const reaching = older.filter(({ node, link }) => this.interfaces?.(this.host(node), link).gateway)
+    const findings = { ...findingsOf(host, this.interfaces, this.uplink.isOpen(host)), reaching }
     this.#after(host, probeTimeOf(findings), () => this.event(host.id, { kind: "networks-probed", findings }))
   }
 
@@ -276,7 +278,7 @@ export class Simulator {
         this.services.carryOut(host, effect)
         break
       case "probe-networks":
-        this.#probeNetworks(host)
+        this.#probeNetworks(host, effect.older)
         break
       case "replicate":
         this.replicas.carryOut(host, effect)

@@ -2,10 +2,11 @@
 // alone, so the service runs only while they have a ring: it shows immediately whether the ring survives.
 
 import { spawnSync } from "node:child_process"
-import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs"
+import { readdirSync, readFileSync, readlinkSync, realpathSync, truncateSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, describe, expect, it } from "vitest"
+import { attempt } from "../../protocol/result.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
 import { type CableState, SerialCable } from "../support/equipment/serial-cable.ts"
 import { timeout, useLab } from "./lab.ts"
@@ -13,6 +14,7 @@ import { timeout, useLab } from "./lab.ts"
 const names = ["a1", "a2"]
 
 let cable: SerialCable | undefined
+let disk = ""
 let ports: readonly string[] = []
 
 const lab = useLab({
@@ -23,7 +25,7 @@ const lab = useLab({
   timings: { lease_ms: 1_000, retransmit_ms: 120, gather_wait_ms: 200 },
   machines: {},
   configure: (toml, { directory, nodes }) => {
-    const disk = join(directory, "shared.disk")
+    disk = join(directory, "shared.disk")
     writeFileSync(disk, "")
     truncateSync(disk, 2 ** 21)
     const [first, second] = [join(directory, "a1.tty"), join(directory, "a2.tty")]
@@ -148,4 +150,31 @@ describe("the only network fails", () => {
     await lab.settled()
     plugNetwork()
   })
+})
+
+it("[SL6] a serial device that has gone away is closed", async () => {
+  const devices = ports.map((port) => realpathSync(port))
+  const held = (): readonly string[] => {
+    const files: string[] = []
+    for (const pid of processesFor("serial"))
+      for (const name of readdirSync(`/proc/${pid}/fd`))
+        attempt(() => files.push(readlinkSync(`/proc/${pid}/fd/${name}`).replace(" (deleted)", "")))
+    return files.filter((file) => devices.includes(file))
+  }
+  await waitFor({ what: "the devices are open", limit: timeout }, () => held()[0])
+  cable?.remove()
+  cable = undefined
+  await waitFor({ what: "the devices are closed", limit: timeout }, () => held().length === 0 || undefined)
+})
+
+it("[SL7] blkid recognises the disk, and wipefs takes it from the agents", async () => {
+  expect(spawnSync("blkid", ["-p", disk], { encoding: "utf8" }).stdout).toContain('LABEL="quorumbeat"')
+  expect(spawnSync("wipefs", ["--all", disk]).status).toBe(0)
+  for (const agent of lab.cluster.agents)
+    await waitFor({ what: "the disk is given up", limit: timeout }, async () =>
+      (await agent.status())?.host.spare_links?.find(({ reason }) => reason.includes("it was erased")),
+    )
+  const before = readFileSync(disk)
+  await sleep(3_000)
+  expect(readFileSync(disk).equals(before)).toBe(true)
 })

@@ -92,7 +92,7 @@ const questionSchema = v.variant("kind", [
   ...preflightQuestions,
   clientQuestion,
   ...receiverQuestions,
-  // Whether the node reaches any host through the interface of this link, numbered from 1 (SPEC G8.6).
+  // Whether the node reaches any host through the interface of this link, numbered from 1 (SPEC CO2.3).
   v.object({ kind: v.literal("reach"), link: v.number() }),
   // Which of these virtual IPs the machine uses for itself, one sentence each.
   v.object({

@@ -6,7 +6,7 @@
  * So the node reads its place before each write, and keeps looking for data where the agents put none.
  */
 import { clusterIn, headerOf, isWiped, signature, signatureAt } from "./disk-label.ts"
-import { areaBytes, blockBytes, lengthOf, placeBytes, placeOf, isIntact } from "./disk-place.ts"
+import { areaBytes, blockBytes, isIntact, lengthOf, placeBytes, placeOf } from "./disk-place.ts"
 import type { SpareSetup } from "./messages.ts"
 
 export interface Medium {
@@ -141,7 +141,8 @@ function chunksOf({ size }: Medium): readonly number[] {
   const chunks: number[] = []
   for (let from = blockBytes; from < Math.min(size, examinedBytes); from += chunkBytes) chunks.push(from)
   const end = Math.ceil(size / blockBytes) * blockBytes
-  for (let from = end - examinedBytes; from < end; from += chunkBytes) if (from >= areaBytes) chunks.push(from)
+  for (let from = end - examinedBytes; from < end; from += chunkBytes)
+    if (from >= areaBytes) chunks.push(from)
   return chunks
 }
 

@@ -17,14 +17,14 @@ export const signatureAt = 4 * blockBytes
 export const signature = luksHeader()
 
 function luksHeader(): Buffer {
-const block = Buffer.alloc(blockBytes)
-luksMagic.copy(block)
-block.writeUInt16BE(2, luksFields.version)
-block.writeBigUInt64BE(BigInt(signatureAt), luksFields.size)
-block.write("quorumbeat", luksFields.label)
-block.write("heartbeat-disk", luksFields.subsystem)
-block.writeBigUInt64BE(BigInt(signatureAt), luksFields.offset)
-return block
+  const block = Buffer.alloc(blockBytes)
+  luksMagic.copy(block)
+  block.writeUInt16BE(2, luksFields.version)
+  block.writeBigUInt64BE(BigInt(signatureAt), luksFields.size)
+  block.write("quorumbeat", luksFields.label)
+  block.write("heartbeat-disk", luksFields.subsystem)
+  block.writeBigUInt64BE(BigInt(signatureAt), luksFields.offset)
+  return block
 }
 
 /** `wipefs` erases only the magic. */

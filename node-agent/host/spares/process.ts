@@ -2,11 +2,12 @@
  * The process of one spare link. It is separate because a disk may hang for minutes, and a process that is
  * waiting for a disk can be neither woken nor killed. It exits when the agent is gone.
  */
-import { DiskGuard } from "./disk-guard.ts"
+
 import { Socket } from "node:net"
 import { reasonOf } from "../../../protocol/result.ts"
 import { loadNative } from "../kernel/native.ts"
 import { prepareRealtime } from "../kernel/realtime.ts"
+import { DiskGuard } from "./disk-guard.ts"
 import { encodeMessage, MessageReader, type SpareMessage, type SpareSetup } from "./messages.ts"
 import { SerialPort } from "./serial-port.ts"
 import { SharedDisk } from "./shared-disk.ts"

@@ -5,14 +5,14 @@
  * only this process hangs with it.
  */
 
-import { chunkBytes, type DiskGuard, type Medium } from "./disk-guard.ts"
 import { randomBytes } from "node:crypto"
-import { closeSync, constants, statSync, openSync, readSync, writeSync } from "node:fs"
+import { closeSync, constants, openSync, readSync, statSync, writeSync } from "node:fs"
 import { attempt, codeOf } from "../../../protocol/result.ts"
 import { elapsed } from "../../../protocol/units.ts"
 import { monotonicNow } from "../kernel/clock.ts"
 import type { Native } from "../kernel/native.ts"
-import { placeBytes, blockBytes, lengthOf, PlaceReader, PlaceWriter, placeOf } from "./disk-place.ts"
+import { chunkBytes, type DiskGuard, type Medium } from "./disk-guard.ts"
+import { blockBytes, lengthOf, PlaceReader, PlaceWriter, placeBytes, placeOf } from "./disk-place.ts"
 import type { SpareSetup } from "./messages.ts"
 import type { SpareDevice, SpareDeviceOptions } from "./process.ts"
 
@@ -57,7 +57,8 @@ export class SharedDisk implements SpareDevice {
     try {
       this.#medium = {
         size: sizeOf(native, this.#descriptor),
-        read: (from, length) => this.#block.subarray(0, readSync(this.#descriptor, this.#block, 0, length, from)),
+        read: (from, length) =>
+          this.#block.subarray(0, readSync(this.#descriptor, this.#block, 0, length, from)),
         write: (at, bytes) => writeSync(this.#descriptor, this.#block, 0, bytes.copy(this.#block), at),
       }
       guard.accept(this.#medium, monotonicNow())

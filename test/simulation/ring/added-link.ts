@@ -20,27 +20,36 @@ export interface Setting {
   readonly layout: "1x2" | "1x3" | "1x4" | "2x2"
   readonly hasGateway: boolean
   readonly seed: number
+  /** A node whose agent speaks protocol version 5. */
+  readonly older?: number
 }
 
 /** A database and a plain service, each with and without a virtual IP. */
 export const serviceNames = ["db", "store", "web", "batch"] as const
+const withReplicas = ["db", "store"]
 const withAddress = ["db", "web"]
 
-/** In ms. Longer than any failover of these clusters. */
-const settleTime = 70_000
+/** In ms: long enough for a verdict, and for any failover of these clusters. */
+const settleTime = { least: 15_000, most: 60_000 }
 
 export class Plant {
   readonly world: World
   #ports: readonly Port[] = []
 
-  constructor({ layout, hasGateway, seed }: Setting, added?: AddedLink) {
-    const more = (id: number) =>
-      ({ network: [`10.1.0.${id}`], serial: id > 2 ? [] : ["serial:/dev/ttyS0"], disk: ["disk:/dev/sdx"] })
+  constructor({ layout, hasGateway, seed, older }: Setting, added?: AddedLink) {
+    const more = (id: number) => ({
+      network: [`10.1.0.${id}`],
+      serial: id > 2 ? [] : ["serial:/dev/ttyS0"],
+      disk: ["disk:/dev/sdx"],
+    })
     const config = configOf(layout, {
       profile: "relaxed",
       timings: { voice_ttl_ms: 12_000 },
       node: configOf(layout).nodes.map(({ id, site, wan }) =>
-        node(id, site, { links: [`10.0.0.${id}`, ...(added ? more(id)[added] : [])], ...(wan && { wan: wan.host }) }),
+        node(id, site, {
+          links: [`10.0.0.${id}`, ...(added ? more(id)[added] : [])],
+          ...(wan && { wan: wan.host }),
+        }),
       ),
       service: [
         service("db", { resource: [{ kind: "ip", name: "address", address: "10.0.0.101/24" }] }),
@@ -49,27 +58,33 @@ export class Plant {
         service("batch", selfLease),
       ],
     })
-    const services = config.services.map((each, index) => (index < 2 ? { ...each, replicas: true as const } : each))
+    const services = config.services.map((each) =>
+      withReplicas.includes(each.name) ? { ...each, replicas: true as const } : each,
+    )
     const world = new World({ ...config, services }, { seed, healthEvery: 1_000 })
     this.world = world
     world.replicas.sharesNetwork = true
     world.uplink.isRouted = ({ id }) => this.#portOf(id) === "sound"
     world.interfaces = ({ id }, link) => {
       if (link === 0 && this.#portOf(id) === "unplugged") return { hasCarrier: false }
-      return { hasCarrier: true, gateway: hasGateway && link === 0 ? this.#portOf(id) === "sound" : undefined }
+      return {
+        hasCarrier: true,
+        gateway: hasGateway && link === 0 ? this.#portOf(id) === "sound" : undefined,
+      }
     }
+    if (older !== undefined) world.host(older).versions = { min: 2, max: 5 }
     world.start()
     if (!world.runUntil(() => serviceNames.every((name) => world.active(name).length > 0), 200_000))
       throw new Error("the services do not start")
-    world.run(10_000)
+    world.run(5_000)
   }
 
   #portOf(id: number): Port {
     return this.#ports[id - 1] ?? "sound"
   }
 
-  /** Sets the port of each node, beginning with node 1, and lets the cluster settle. */
-  set(next: readonly Port[], duration = settleTime): void {
+  /** Sets the port of each node, beginning with node 1, and runs for `duration` ms. */
+  set(next: readonly Port[], duration: number): void {
     const { world } = this
     const before = this.#ports
     this.#ports = next
@@ -88,6 +103,16 @@ export class Plant {
       for (const name of withAddress) world.services.setCarrier(host, serviceName(name), port !== "unplugged")
     }
     world.run(duration)
+  }
+
+  /** Sets the ports, waits for the wanted services, and returns those that are available. */
+  settle(next: readonly Port[], wanted: readonly string[] = serviceNames): readonly string[] {
+    const end = this.world.now + settleTime.most
+    this.set(next, settleTime.least)
+    for (;;) {
+      const available = this.available()
+      if (this.world.now >= end || wanted.every((name) => available.includes(name))) return available
+    }
   }
 
   /** The services that clients can use: the owner's port works, and a database acknowledges writes. */
@@ -126,18 +151,15 @@ export function drawCourse(seed: number): Setting & { readonly states: readonly 
 export function harmOfLinks(seed: number): readonly string[] {
   const course = drawCourse(seed)
   const harm: string[] = []
-  const play = (added?: AddedLink) => {
+  const play = (added?: AddedLink, wanted: readonly (readonly string[])[] = []) => {
     const plant = new Plant(course, added)
-    const available = course.states.map((state) => {
-      plant.set(state)
-      return plant.available()
-    })
+    const available = course.states.map((state, index) => plant.settle(state, wanted[index]))
     harm.push(...plant.world.violations)
     return available
   }
   const without = play()
   for (const added of addedLinks)
-    for (const [index, available] of play(added).entries()) {
+    for (const [index, available] of play(added, without).entries()) {
       const lost = without[index]?.filter((name) => !available.includes(name)) ?? []
       const states = course.states.slice(0, index + 1).join(" > ")
       const setting = `${course.layout}${course.hasGateway ? " with a gateway" : ""}`

@@ -88,6 +88,7 @@ export const slow: readonly string[] = [
   "simulation/replicas/site-loss",
   "simulation/replicas/staying-in-sync",
   "simulation/replicas/voters",
+  "simulation/ring/added-link",
   "simulation/ring/bystanders",
   "simulation/ring/flapping",
   "simulation/ring/full-disk",

@@ -9,7 +9,7 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import type { Reach } from "../../step/reach.ts"
-import { withFollowers } from "../pointers/reach.ts"
+import { withFollowers } from "../coordinator/followers.ts"
 import type { ServiceState } from "../state.ts"
 import type { Comparison, Verdict } from "./state.ts"
 

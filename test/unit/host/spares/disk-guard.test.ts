@@ -68,17 +68,20 @@ it("[SL7] a disk that is discarded is not claimed again until an agent restarts"
   write(4_000)
 })
 
-it.each([size, 2_000_384])("[SL7] a disk of 0.4.0 with %i bytes is signed, and is otherwise unchanged", (length) => {
-  const disk = emptyDisk(length)
-  disk.bytes.write("quorumbeat spare link, format 1\ncluster plant\n")
-  // That release leaves arbitrary bytes after the frames.
-  for (const id of [1, 2, 63]) new PlaceWriter(id).encode(disk.read(placeOf(id), placeBytes).fill(9))
-  const expected = Buffer.from(disk.bytes)
-  signature.copy(expected, signatureAt)
-  const { write } = nodeOn(disk)
-  expect(disk.bytes.equals(expected)).toBe(true)
-  write()
-})
+it.each([size, 2_000_384])(
+  "[SL7] a disk of 0.4.0 with %i bytes is signed, and is otherwise unchanged",
+  (length) => {
+    const disk = emptyDisk(length)
+    disk.bytes.write("quorumbeat spare link, format 1\ncluster plant\n")
+    // That release leaves arbitrary bytes after the frames.
+    for (const id of [1, 2, 63]) new PlaceWriter(id).encode(disk.read(placeOf(id), placeBytes).fill(9))
+    const expected = Buffer.from(disk.bytes)
+    signature.copy(expected, signatureAt)
+    const { write } = nodeOn(disk)
+    expect(disk.bytes.equals(expected)).toBe(true)
+    write()
+  },
+)
 
 it("[SL7] the node whose place has the signature leaves it alone", () => {
   const disk = emptyDisk()

@@ -1,9 +1,9 @@
-import { DiskGuard } from "../../../../node-agent/host/spares/disk-guard.ts"
 import { closeSync, openSync, readFileSync, truncateSync, writeFileSync, writeSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { describe, expect, it, vi } from "vitest"
 import { loadNative } from "../../../../node-agent/host/kernel/native.ts"
+import { DiskGuard } from "../../../../node-agent/host/spares/disk-guard.ts"
 import { SharedDisk } from "../../../../node-agent/host/spares/shared-disk.ts"
 import { accepted } from "../../../support/config-builder.ts"
 import { temporaryDirectory } from "../../control/fixtures.ts"
@@ -29,7 +29,12 @@ function open(
     received: (bytes: Uint8Array) => received(Buffer.from(bytes).toString("latin1", 16)),
     failed: (reason: string) => received(`failed: ${reason}`),
   }
-  return new SharedDisk({ ...setup, peers: [1, 2, 3].filter((id) => id !== self) }, options, native, new DiskGuard(setup))
+  return new SharedDisk(
+    { ...setup, peers: [1, 2, 3].filter((id) => id !== self) },
+    options,
+    native,
+    new DiskGuard(setup),
+  )
 }
 
 /** A datagram as far as the disk looks into it. */
