@@ -27,7 +27,7 @@ export interface NetworkFindings {
 
 /** What nodes tell each other. */
 export interface Reach {
-  /** `hears` lists the members that have just answered through the interface of that link. */
+  /** `hears` lists the nodes that have just answered through the interface of that link. */
   readonly networks: readonly (InterfaceState & { readonly hears: readonly NodeId[] })[]
   readonly witness?: boolean | undefined
 }

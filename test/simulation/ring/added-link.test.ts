@@ -26,6 +26,10 @@ test.each(addedLinks)(
   },
 )
 
+test.each(["network", "serial"] as const)("[CO3] %s: without gateway and witness, a third node decides", (added) => {
+  expect(new Plant({ layout: "1x3", hasGateway: false, seed: 6 }, added).settle(["deaf"])).toEqual(serviceNames)
+})
+
 test("[CO2] a member of version 5 takes over too", () => {
   expect(new Plant({ ...pair, older: 2 }, "network").settle(["silent"])).toEqual(serviceNames)
 })
@@ -63,7 +67,7 @@ test("[CO7] a virtual IP leaves an unplugged owner without waiting for a verdict
 
 test("[CO5] a node that is cut off keeps what no other node can run", () => {
   const plant = new Plant(pair, "serial")
-  plant.world.command(1, { kind: "node-standby", node: plant.world.host(2).id, standby: true })
+  plant.world.command(1, { kind: "node-standby", node: plant.world.host(2).id })
   const before = activations(plant)
   plant.set(["silent"], 20_000)
   expect(activations(plant)).toEqual(before)

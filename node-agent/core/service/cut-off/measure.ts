@@ -20,6 +20,11 @@ export function otherMembers({ view, self }: ServiceState): readonly NodeId[] {
   return view?.members.filter((id) => id !== self.id) ?? []
 }
 
+/** Includes nodes outside the ring: one that lacks the spare link may have been left out for the one that is cut off. */
+function neighbours({ peers }: ServiceState): readonly NodeId[] {
+  return [...peers].flatMap(([id, { sameSite }]) => (sameSite ? [id] : []))
+}
+
 export function isOlder({ sessions }: ServiceState, member: NodeId): boolean {
   return (versionWith(sessions, member) ?? 0) < comparesReach
 }
@@ -52,7 +57,7 @@ export function measurement(step: ServiceStep): Measurement | undefined {
     )
   const networks = findings.networks.map(({ device, ...state }) => ({
     ...state,
-    hears: otherMembers(node).filter((member) => isHeardOn(device, member)),
+    hears: neighbours(node).filter((member) => isHeardOn(device, member)),
   }))
   const unanswered = otherMembers(node).flatMap((member) => unansweredBy(node, member, probe.at))
   const result = { at: now, findings, unanswered, reach: { networks, witness: findings.witness } }
@@ -62,7 +67,7 @@ export function measurement(step: ServiceStep): Measurement | undefined {
 
 function startProbe(step: ServiceStep): void {
   const { node, now } = step
-  for (const member of otherMembers(node)) probeLinks(step, member)
+  for (const id of neighbours(node)) probeLinks(step, id)
   const older = otherMembers(node)
     .filter((member) => isOlder(node, member))
     .flatMap((member) =>

@@ -26,7 +26,9 @@ export function verdictOn(node: ServiceState, service: ServiceConfig, comparison
     // The fault was shown to be here, even if the new owner has lost its last neighbour since.
     if (member === owner && wasBetter.includes(member)) return true
     const hasWitnessAlone = reach.witness === true && own.reach.witness === false
-    const isConcerned = needs === "each" || leads.length === links.length || (!isCertain && hasWitnessAlone)
+    const lacksFirstLink = own.reach.witness !== true && !own.reach.networks[0]?.hears.includes(member)
+    const mayLackClients = !isCertain && (hasWitnessAlone || lacksFirstLink)
+    const isConcerned = needs === "each" || leads.length === links.length || mayLackClients
     return isConcerned && leads.some((lead) => lead > 0)
   }
   const possible = isCertain ? links : [...own.reach.networks.keys()]
@@ -98,6 +100,6 @@ function hasMajority({ config, view, self }: ServiceState, side: readonly NodeId
   const tieBreaker = config.sites.find(({ name }) => name === self.site)?.tieBreaker
   let lead = 0
   for (const { id, votes } of config.nodes)
-    if (view?.members.includes(id)) lead += (side.includes(id) ? 1 : -1) * (votes + Number(id === tieBreaker))
+    if (view?.members.includes(id) || side.includes(id)) lead += (side.includes(id) ? 1 : -1) * (votes + Number(id === tieBreaker))
   return lead > 0
 }
