@@ -59,6 +59,10 @@ export function useSpares(step: LinksStep, to: NodeId): void {
   followSpares(step)
 }
 
+export function withdrawFromSpares({ links }: LinksState): void {
+  if (links.spares !== undefined) links.spares.isWithdrawn = true
+}
+
 /** A frame came over a spare link before any copy of it came over a network. */
 export function noteFirstOverSpare(step: LinksStep, from: NodeId, link: number, kind: Frame["kind"]): void {
   if (link >= step.node.self.links.length && slotOf(kind) !== undefined) useSpares(step, from)

@@ -184,6 +184,8 @@ export interface SpareState {
   /** Time for each byte of a frame over the slowest spare link, in ms. */
   readonly perByte: number
   inUse: boolean
+  /** This node keeps the ring off its spare links until a network answers again (SPEC CO8.1). */
+  isWithdrawn?: boolean
   /** Position of the next peer to probe over spare links. */
   turn: number
 }

@@ -1,4 +1,6 @@
-/** What a node reaches over its networks (SPEC CO2). The types are in this layer because events carry them. */
+/**
+ * What a node reaches over its networks (SPEC CO2). The types are in this layer because events carry them.
+ */
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 
 interface InterfaceState {

@@ -2,8 +2,8 @@
  * Decides whether this node may write to a heartbeat disk (SPEC SL7). Each check throws with the reason if it
  * may not. A guard outlives the descriptor, so that reopening a disk does not forget who has taken it.
  *
- * Other machines can write at any time, and need not touch the header: md and ZFS leave the first block alone.
- * So the node reads its place before each write, and keeps looking for data where the agents put none.
+ * Other machines can write at any time, and need not touch the header: md and ZFS leave the first block
+ * alone. So the node reads its place before each write, and keeps looking for data where the agents put none.
  */
 import { clusterIn, headerOf, isWiped, signature, signatureAt } from "./disk-label.ts"
 import { areaBytes, blockBytes, isIntact, lengthOf, placeBytes, placeOf } from "./disk-place.ts"
@@ -25,7 +25,8 @@ const labelBytes = blockBytes + placeBytes
 
 /**
  * Times in ms for two nodes that write to one place. The one that has had it for `establishedAfter` gives the
- * other `yieldsWithin` to notice. A node that has yielded returns once the place is unchanged for `abandonedAfter`.
+ * other `yieldsWithin` to notice. A node that has yielded returns once the place is unchanged for
+ * `abandonedAfter`.
  */
 const establishedAfter = 10_000
 const yieldsWithin = 10_000
@@ -110,7 +111,9 @@ export class DiskGuard {
     if (isWiped(signed) || (isEmpty(signed) && this.#acceptedAt !== undefined)) throw new Error(erased)
   }
 
-  /** Checks the start of the disk, and returns a copy of the place. One read is enough for the usual node ids. */
+  /**
+   * Checks the start of the disk, and returns a copy of the place. One read is enough for the usual node ids.
+   */
   #readPlace(disk: Medium): Buffer {
     const end = this.#placeAt + placeBytes
     const isNear = end <= chunkBytes

@@ -1,10 +1,10 @@
 /**
- * What marks a disk as a heartbeat disk (SPEC SL7.1, SL7.2): a header for the agents, and a signature for `blkid`
- * and `wipefs`.
+ * What marks a disk as a heartbeat disk (SPEC SL7.1, SL7.2): a header for the agents, and a signature for
+ * `blkid` and `wipefs`.
  *
  * Releases up to 0.4.0 compare the whole header, so the signature has to be elsewhere. libblkid knows only a
- * fixed list of formats. The second header of LUKS2 lies outside the first block, and has a label. This one has
- * no keys, UUID or checksum, so nothing can open or mount it.
+ * fixed list of formats. The second header of LUKS2 lies outside the first block, and has a label. This one
+ * has no keys, UUID or checksum, so nothing can open or mount it.
  */
 import { blockBytes } from "./disk-place.ts"
 

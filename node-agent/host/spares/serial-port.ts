@@ -62,8 +62,8 @@ export class SerialPort implements SpareDevice {
     clearTimeout(this.#timer)
     this.#input.destroy()
     this.#output.destroy()
-    // The streams reopen the device and close only their own descriptors, unless reopening failed. While one is
-    // open, Linux gives a replugged USB adapter another name.
+    // The streams reopen the device and close only their own descriptors, unless reopening failed. While one
+    // is open, Linux gives a replugged USB adapter another name.
     attempt(() => closeSync(this.#descriptor))
   }
 

@@ -26,9 +26,14 @@ test.each(addedLinks)(
   },
 )
 
-test.each(["network", "serial"] as const)("[CO3] %s: without gateway and witness, a third node decides", (added) => {
-  expect(new Plant({ layout: "1x3", hasGateway: false, seed: 6 }, added).settle(["deaf"])).toEqual(serviceNames)
-})
+test.each(["network", "serial"] as const)(
+  "[CO3] %s: without gateway and witness, a third node decides",
+  (added) => {
+    expect(new Plant({ layout: "1x3", hasGateway: false, seed: 6 }, added).settle(["deaf"])).toEqual(
+      serviceNames,
+    )
+  },
+)
 
 test("[CO2] a member of version 5 takes over too", () => {
   expect(new Plant({ ...pair, older: 2 }, "network").settle(["silent"])).toEqual(serviceNames)
@@ -81,4 +86,13 @@ test("[CO8] a coordinator that is cut off does not cost its site the ticket whil
   plant.set(coordinator === 1 ? ["silent"] : ["sound", "silent"], 20_000)
   expect(plant.world.core(1).view?.coordinator).not.toBe(coordinator)
   expect(plant.available()).toEqual(serviceNames)
+})
+
+test("[CO8] a line between two of three nodes does not keep out the only node that can take over", () => {
+  const plant = new Plant({ ...pair, layout: "1x3", batchNodes: ["n1", "n3"] }, "serial")
+  expect(plant.settle(["deaf"])).toEqual(serviceNames)
+  expect(plant.world.core(1).links.spares?.isWithdrawn).toBe(true)
+  plant.set([], 30_000)
+  expect(plant.world.core(1).links.spares?.isWithdrawn).toBe(false)
+  expect(plant.world.violations).toEqual([])
 })

@@ -22,6 +22,8 @@ export interface Setting {
   readonly seed: number
   /** A node whose agent speaks protocol version 5. */
   readonly older?: number
+  /** Limits the service `batch` to these nodes. */
+  readonly batchNodes?: readonly string[]
 }
 
 /** A database and a plain service, each with and without a virtual IP. */
@@ -36,7 +38,7 @@ export class Plant {
   readonly world: World
   #ports: readonly Port[] = []
 
-  constructor({ layout, hasGateway, seed, older }: Setting, added?: AddedLink) {
+  constructor({ layout, hasGateway, seed, older, batchNodes }: Setting, added?: AddedLink) {
     const more = (id: number) => ({
       network: [`10.1.0.${id}`],
       serial: id > 2 ? [] : ["serial:/dev/ttyS0"],
@@ -55,7 +57,7 @@ export class Plant {
         service("db", { resource: [{ kind: "ip", name: "address", address: "10.0.0.101/24" }] }),
         service("store", selfLease),
         service("web", ipService),
-        service("batch", selfLease),
+        service("batch", { ...selfLease, ...(batchNodes && { nodes: batchNodes }) }),
       ],
     })
     const services = config.services.map((each) =>

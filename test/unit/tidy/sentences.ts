@@ -22,7 +22,7 @@ const exceptions = [
   "protocol/configuration/toml/advice.ts",
   "node-agent/resources/postgresql/standby/timelines.ts",
   // Marks in stored formats.
-  ...inFolder("node-agent", "host/spares/shared-disk", "qnetd/host/corosync-conf"),
+  ...inFolder("node-agent", "host/spares/disk-label", "qnetd/host/corosync-conf"),
   // Withholds from the witness all text but known phrases, because it may quote a program.
   "node-agent/control/witness/redaction.ts",
   // Removes a secret from any text.

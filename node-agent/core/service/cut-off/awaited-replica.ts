@@ -1,6 +1,6 @@
 /**
- * A primary does not drop a stalled replica until it knows which of the two is cut off (SPEC CO6). If it is the
- * primary, that replica may be the only node that can take over.
+ * A primary does not drop a stalled replica until it knows which of the two is cut off (SPEC CO6). If it is
+ * the primary, that replica may be the only node that can take over.
  */
 import { elapsed, type Instant, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
 import { hasSeveralLinks } from "../../link/links.ts"

@@ -1,6 +1,6 @@
 /**
- * Measures what this node reaches, for itself and for members that ask (SPEC CO2). The core probes the members
- * on each network, and the control process checks the carriers, the gateways and the witness.
+ * Measures what this node reaches, for itself and for members that ask (SPEC CO2). The core probes the
+ * members on each network, and the control process checks the carriers, the gateways and the witness.
  */
 import { elapsed, type Instant, type NodeId } from "../../../../protocol/units.ts"
 import { comparesReach } from "../../../../protocol/version.ts"
@@ -20,7 +20,10 @@ export function otherMembers({ view, self }: ServiceState): readonly NodeId[] {
   return view?.members.filter((id) => id !== self.id) ?? []
 }
 
-/** Includes nodes outside the ring: one that lacks the spare link may have been left out for the one that is cut off. */
+/**
+ * Includes nodes outside the ring: one that lacks the spare link may have been left out for the one that is
+ * cut off.
+ */
 function neighbours({ peers }: ServiceState): readonly NodeId[] {
   return [...peers].flatMap(([id, { sameSite }]) => (sameSite ? [id] : []))
 }

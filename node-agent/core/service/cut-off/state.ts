@@ -18,7 +18,9 @@ export interface Comparison {
 }
 
 export interface Verdict {
-  /** The members on which clients are more likely to reach the service. If there is one, this node is cut off. */
+  /**
+   * The members on which clients are more likely to reach the service. If there is one, this node is cut off.
+   */
   readonly better: readonly NodeId[]
   /** All signs say that no client reaches this node, whether or not another member is better off. */
   readonly isDark: boolean

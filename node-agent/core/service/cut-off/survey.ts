@@ -1,18 +1,19 @@
 /**
- * While a network link to a member is cut, this node compares its reach with the members' in rounds (SPEC CO1,
- * CO2). A verdict needs two rounds that agree, because probes get lost, and nodes measure at different times.
+ * While a network link to a member is cut, this node compares its reach with the members' in rounds (SPEC
+ * CO1, CO2). A verdict needs two rounds that agree, because probes get lost, and nodes measure at different
+ * times.
  */
 
 import { isSameData } from "../../../../protocol/canonical.ts"
 import { after, millis, type NodeId } from "../../../../protocol/units.ts"
 import { hasSeveralLinks, networksTo } from "../../link/links.ts"
 import { sendSiteMessage } from "../../link/site-messages.ts"
-import { giveRoleTo } from "../../quorum/posts.ts"
 import type { Reach } from "../../step/reach.ts"
 import { withEntry } from "../../step/step.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
+import { makeWay } from "./making-way.ts"
 import { answerAskers, cutName, freshFor, isOlder, measurement, otherMembers } from "./measure.ts"
-import { type Measurement, type Survey, updateCutOff, type Verdicts } from "./state.ts"
+import { type Measurement, type Survey, updateCutOff } from "./state.ts"
 import { isConnected, verdictOn } from "./verdict.ts"
 
 /** Time for the members to measure and answer, also over a slow serial line. */
@@ -70,22 +71,10 @@ function advanced(step: ServiceStep, survey: Survey): Survey {
   const isConfirmed = survey.proposed !== undefined && isSameData([...verdicts], [...earlier.verdicts])
   const next = { ...survey, round: undefined, proposed }
   if (!isConfirmed && !isObvious) return { ...next, nextRound: after(now, millis(freshFor)) }
-  passRoleOn(step, verdicts)
+  makeWay(step, round, verdicts)
   const judged = proposed.cuts.filter((cut) => earlier.cuts.includes(cut))
   const isSteady = survey.cuts.every((cut) => judged.includes(cut))
   return { ...next, verdicts, judged, nextRound: after(now, isSteady ? steadyInterval : millis(freshFor)) }
-}
-
-/** The coordinator talks to other sites and to fence devices, so it should not be cut off (SPEC CO8). */
-function passRoleOn(step: ServiceStep, verdicts: Verdicts): void {
-  const { node } = step
-  if (node.view?.coordinator !== node.self.id || verdicts.size === 0) return
-  const reaches = node.cutOff?.survey?.round?.others
-  const hasWitness = node.cutOff?.measured?.reach.witness === true
-  const successor = otherMembers(node)
-    .filter((member) => !hasWitness || reaches?.get(member)?.witness === true)
-    .find((member) => [...verdicts.values()].every(({ better }) => better.includes(member)))
-  if (successor !== undefined) giveRoleTo(step, successor)
 }
 
 function beginRound(step: ServiceStep, own: Measurement): Survey["round"] {
@@ -101,8 +90,8 @@ function beginRound(step: ServiceStep, own: Measurement): Survey["round"] {
 }
 
 /**
- * An older agent says only whether it reaches any host on a link. That counts like a gateway, but only against
- * a node that hears no member there. Otherwise the member gets the lowest rank.
+ * An older agent says only whether it reaches any host on a link. That counts like a gateway, but only
+ * against a node that hears no member there. Otherwise the member gets the lowest rank.
  */
 function reachOfOlder({ reach, findings }: Measurement, member: NodeId): Reach {
   const networks = reach.networks.map((network, link) => {

@@ -100,6 +100,7 @@ function hasMajority({ config, view, self }: ServiceState, side: readonly NodeId
   const tieBreaker = config.sites.find(({ name }) => name === self.site)?.tieBreaker
   let lead = 0
   for (const { id, votes } of config.nodes)
-    if (view?.members.includes(id) || side.includes(id)) lead += (side.includes(id) ? 1 : -1) * (votes + Number(id === tieBreaker))
+    if (view?.members.includes(id) || side.includes(id))
+      lead += (side.includes(id) ? 1 : -1) * (votes + Number(id === tieBreaker))
   return lead > 0
 }

@@ -142,7 +142,9 @@ export interface Lag {
   readonly highest: number
   readonly movedAt: Instant
   readonly isConfirming: boolean
-  /** Since when it is overdue, and counts as confirming only because the primary may be cut off (SPEC CO6). */
+  /**
+   * Since when it is overdue, and counts as confirming only because the primary may be cut off (SPEC CO6).
+   */
   readonly excusedSince?: Instant | undefined
   /** When it recently stopped confirming while writes waited for it. */
   readonly failures: readonly Instant[]

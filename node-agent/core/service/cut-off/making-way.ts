@@ -1,0 +1,44 @@
+/**
+ * A node that is cut off gives up the coordinator's role, and if need be its place in the ring (SPEC CO8).
+ */
+import type { NodeId } from "../../../../protocol/units.ts"
+import { sparesTo, withdrawFromSpares } from "../../link/spares.ts"
+import { giveRoleTo } from "../../quorum/posts.ts"
+import { log, nameOf } from "../../step/step.ts"
+import { currentAssignment } from "../replicas/sets.ts"
+import type { ServiceState, ServiceStep } from "../state.ts"
+import type { Comparison, Verdicts } from "./state.ts"
+
+/** Called with each confirmed verdict, before it is stored. */
+export function makeWay(step: ServiceStep, { own, others }: Comparison, verdicts: Verdicts): void {
+  const { node } = step
+  const better = [...others].filter(([id]) => node.view?.members.includes(id) && isBetterForAll(id, verdicts))
+  // The coordinator talks to the witness, to other sites and to fence devices.
+  const [successor] = better.find(([, { witness }]) => witness === true || own.reach.witness !== true) ?? []
+  if (successor !== undefined && node.view?.coordinator === node.self.id) giveRoleTo(step, successor)
+
+  if (node.links.spares === undefined || own.reach.networks.some(({ hears }) => hears.length > 0)) return
+  // Since the last verdict, the services have had time to move within the ring.
+  const displaced = better
+    .filter(([id]) => isBetterForAll(id, node.cutOff?.survey?.verdicts))
+    .flatMap(([, { networks }]) => networks.flatMap(({ hears }) => hears))
+    .find((id) => sparesTo(node, id).length === 0 && isMissed(node, id))
+  if (displaced === undefined) return
+  log(step, "warn", "spare-links-withdrawn", { for: nameOf(node, displaced) })
+  withdrawFromSpares(node)
+}
+
+function isBetterForAll(member: NodeId, verdicts: Verdicts = new Map()): boolean {
+  return verdicts.size > 0 && [...verdicts.values()].every(({ better }) => better.includes(member))
+}
+
+/** Whether the node is outside the ring, and may run a service that no other member takes. */
+function isMissed({ view, config, ordered, self, cutOff }: ServiceState, id: NodeId): boolean {
+  if (view === undefined || view.members.includes(id)) return false
+  return ordered.services.some((record) => {
+    if (record.wanted !== "running" || cutOff?.obstacles?.has(record.service)) return false
+    const { owner = self.id } = currentAssignment(record, view) ?? {}
+    const service = config.services.find(({ name }) => name === record.service)
+    return owner === self.id && service?.nodes.includes(id) === true
+  })
+}
