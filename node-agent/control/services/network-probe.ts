@@ -124,10 +124,12 @@ async function networkOf(library: Native, own: string): Promise<NetworkFindings[
   const on = holders.find((holder) => !holder.on.isLoopback)?.on
   // The address is on loopback, or a network manager has removed it with the carrier.
   if (on === undefined) return { device: own, hasCarrier: holders.length > 0 || own.startsWith("127.") }
-  if (!on.isRunning) return { device: on.name, hasCarrier: false }
   const address = gatewayOf(library, on, own)
-  const gateway = address === undefined ? undefined : await answers(new Neighbours(library, on, address), own)
-  return { device: on.name, hasCarrier: true, gateway }
+  const gateway =
+    address === undefined
+      ? undefined
+      : on.isRunning && (await answers(new Neighbours(library, on, address), own))
+  return { device: on.name, hasCarrier: on.isRunning, gateway }
 }
 
 /** Closes `gateway`. */

@@ -8,7 +8,7 @@
 import { randomBytes } from "node:crypto"
 import { closeSync, constants, openSync, readSync, statSync, writeSync } from "node:fs"
 import { attempt, codeOf } from "../../../protocol/result.ts"
-import { elapsed } from "../../../protocol/units.ts"
+import { adjustedInstant, elapsed } from "../../../protocol/units.ts"
 import { monotonicNow } from "../kernel/clock.ts"
 import type { Native } from "../kernel/native.ts"
 import { chunkBytes, type DiskGuard, type Medium } from "./disk-guard.ts"
@@ -61,7 +61,7 @@ export class SharedDisk implements SpareDevice {
           this.#block.subarray(0, readSync(this.#descriptor, this.#block, 0, length, from)),
         write: (at, bytes) => writeSync(this.#descriptor, this.#block, 0, bytes.copy(this.#block), at),
       }
-      guard.accept(this.#medium, monotonicNow())
+      guard.accept(this.#medium, guardTime())
     } catch (cause) {
       closeSync(this.#descriptor)
       throw cause
@@ -100,7 +100,7 @@ export class SharedDisk implements SpareDevice {
     }
     const place = this.#encoded.subarray(0, this.#own.encode(this.#encoded))
     const from = this.#now
-    this.#guard.write(this.#medium, place, monotonicNow())
+    this.#guard.write(this.#medium, place, guardTime())
     this.#accesses = [...this.#accesses, this.#now - from + this.#lastRead].slice(-accessesKept)
   }
 
@@ -145,6 +145,9 @@ export class SharedDisk implements SpareDevice {
     if (reason !== undefined) this.#options.failed(reason)
   }
 }
+
+/** In ms. Unlike the time of a `SharedDisk`, it continues when the disk is reopened. */
+const guardTime = (): number => elapsed(adjustedInstant(0), monotonicNow())
 
 const directFlags = constants.O_RDWR | constants.O_DIRECT | constants.O_SYNC
 

@@ -64,6 +64,12 @@ test("[CO6] [CO7] nothing stops when all switches fail, and the node whose port 
   expect(plant.settle(["unplugged", "sound"])).toEqual(serviceNames)
 })
 
+test("[CO6] a primary that has lost the witness with its first network keeps its replica", () => {
+  const plant = new Plant({ ...pair, hasGateway: false }, "network")
+  plant.set(["deaf", "deaf"], 25_000)
+  expect(plant.settle(["deaf", "sound"])).toEqual(serviceNames)
+})
+
 test("[CO7] a virtual IP leaves an unplugged owner without waiting for a verdict", () => {
   const plant = new Plant(pair, "disk")
   plant.set(["unplugged"], 4_000)

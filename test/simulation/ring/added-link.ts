@@ -68,9 +68,8 @@ export class Plant {
     world.replicas.sharesNetwork = true
     world.uplink.isRouted = ({ id }) => this.#portOf(id) === "sound"
     world.interfaces = ({ id }, link) => {
-      if (link === 0 && this.#portOf(id) === "unplugged") return { hasCarrier: false }
       return {
-        hasCarrier: true,
+        hasCarrier: link > 0 || this.#portOf(id) !== "unplugged",
         gateway: hasGateway && link === 0 ? this.#portOf(id) === "sound" : undefined,
       }
     }

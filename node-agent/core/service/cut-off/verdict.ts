@@ -31,14 +31,18 @@ export function verdictOn(node: ServiceState, service: ServiceConfig, comparison
     const isConcerned = needs === "each" || leads.length === links.length || mayLackClients
     return isConcerned && leads.some((lead) => lead > 0)
   }
-  const possible = isCertain ? links : [...own.reach.networks.keys()]
+  // If no link is known to have the clients, they may come through an interface that has no link at all.
+  const isDark =
+    needs === "each"
+      ? links.every((link) => isDarkOn(node, own.reach, link))
+      : !isCertain && own.reach.witness === false && isDarkOn(node, own.reach, 0)
   const silent = links.filter((link) => isSilentOn(node, own.reach, link))
   return {
     better: [...others]
       .filter(isBetter)
       .map(([member]) => member)
       .sort((a, b) => a - b),
-    isDark: possible.every((link) => isDarkOn(node, own.reach, link)),
+    isDark,
     devices: [...new Set(silent.map((link) => own.findings.networks[link]?.device))].join(", "),
   }
 }
@@ -89,11 +93,12 @@ export function isConnected({ networks, witness }: Reach, link: number): boolean
   return networks[link]?.gateway === true && witness !== false
 }
 
-/** Something besides the members is missing, and the node would have no quorum with this link alone. */
+/** The node misses more than a single member, and would have no quorum with this link alone. */
 function isDarkOn(node: ServiceState, { networks, witness }: Reach, link: number): boolean {
   const { hasCarrier, gateway, hears = [] } = networks[link] ?? {}
   if (gateway === true || witness === true || hasMajority(node, [node.self.id, ...hears])) return false
-  return hasCarrier === false || gateway === false || witness === false
+  const missesSeveral = hears.length === 0 && (node.view?.members.length ?? 0) > 2
+  return missesSeveral || hasCarrier === false || gateway === false || witness === false
 }
 
 function hasMajority({ config, view, self }: ServiceState, side: readonly NodeId[]): boolean {
