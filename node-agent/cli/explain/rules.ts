@@ -50,6 +50,7 @@ const chapters: Readonly<Record<string, string>> = {
   N: "protocol versions",
   LN: "links",
   SL: "spare links",
+  CO: "nodes that are cut off",
   L: "the ring lease",
   R: "the ring and its membership",
   VL: "the quorum lease",
