@@ -172,7 +172,10 @@ export class Control {
       emit: (event) => send({ kind: "event", event }),
     }
     this.#services = this.#deriveRunners(
-      (config) => new ServiceRunners({ ...runners, config, witnessAddress: () => this.#witness.address }, (command) => this.#api.run(command)),
+      (config) =>
+        new ServiceRunners({ ...runners, config, witnessAddress: () => this.#witness.address }, (command) =>
+          this.#api.run(command),
+        ),
     )
     this.#clones = this.#deriveRunners((config) => new Clones({ ...runners, config }))
     this.#shutdownOrder = this.#derive(

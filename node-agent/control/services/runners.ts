@@ -1,7 +1,5 @@
 /** Holds a runner for each service that may run on this node, and applies configuration changes to them. */
 
-import type { CommandResult } from "../../core/step/effects.ts"
-import type { OperatorCommand } from "../../core/step/events.ts"
 import { isSameService } from "../../../protocol/configuration/change/change.ts"
 import { hasPrograms } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type {
@@ -13,7 +11,8 @@ import type {
 import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { dependentsOf } from "../../../protocol/configuration/stop-times.ts"
 import { type ServiceName, serviceName } from "../../../protocol/units.ts"
-import type { FoundService } from "../../core/step/events.ts"
+import type { CommandResult } from "../../core/step/effects.ts"
+import type { FoundService, OperatorCommand } from "../../core/step/events.ts"
 import { isClusterAddress } from "../../host/files/address-record.ts"
 import { leaseFilePath } from "../../host/files/lease.ts"
 import type { Leftover } from "../../host/programs/leftovers.ts"
@@ -63,7 +62,10 @@ export class ServiceRunners {
   #changes: Promise<void> = Promise.resolve()
   readonly #pointerBudgets = new PointerBudgets(() => this.#config)
 
-  constructor(options: RunnersOptions, command: (command: OperatorCommand) => Promise<CommandResult | undefined>) {
+  constructor(
+    options: RunnersOptions,
+    command: (command: OperatorCommand) => Promise<CommandResult | undefined>,
+  ) {
     this.ports = new PortWatch({
       ...options,
       config: () => this.#config,

@@ -81,7 +81,8 @@ function rankOf(node: ServiceState, id: NodeId, reach: Reach, link: number): num
   if (isConnected(reach, link)) return Number.MAX_SAFE_INTEGER
   const signs = [
     network.gateway === true,
-    hasMajority(node, [id, ...network.hears]),
+    // A node's own votes say nothing about its port.
+    network.hears.length > 0 && hasMajority(node, [id, ...network.hears]),
     reach.witness === true,
     network.hears.length > 0,
   ]
