@@ -29,12 +29,12 @@
 import { after, elapsed, epoch, type Instant, instant, millis, type NodeId } from "../../../protocol/units.ts"
 import { forcesQuorum } from "../../../protocol/version.ts"
 import { versionWith } from "../link/session.ts"
-import { awaitedForce, isForced, yieldsTicket } from "../quorum/force-rules.ts"
+import { awaitedForce, coldWait, isForced, yieldsTicket } from "../quorum/force-rules.ts"
 import { hasQuorum } from "../quorum/rights.ts"
 import { enterGather } from "../ring/membership.ts"
 import { giveUp, isFollowed } from "../service/activations.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
-import { forgetHeld, hold, noteActing, updateHeld } from "../step/force-changes.ts"
+import { forgetHeld, forgetUptimeBefore, hold, noteActing, updateHeld } from "../step/force-changes.ts"
 import type { Force, HeldForce, PastForce } from "../step/force-state.ts"
 import { log, nameOf, persist } from "../step/step.ts"
 import { holderHeard } from "../ticket/reports/status.ts"
@@ -67,6 +67,9 @@ const noticeInterval = millis(250)
 /** In ms. A notice may wait this long, for example for ARP, and the force then seems younger than it is. */
 const delayMax = 3_000
 
+/** Other sites count their uptime from this age of a force: over `delayMax`, under `anchorSilenceMax`. */
+const uptimeFrom = millis(10_000)
+
 /** What the operator has asserted. That is all that a node needs to decide whether to yield. */
 type Assertion = Omit<Force, "epoch" | "at">
 
@@ -91,6 +94,10 @@ export function tickForce(step: ServiceStep): void {
   completeIfDue(step)
   if (forced.nextNotice > now || forced.storedBy > node.durable.written) return
   const { force } = forced
+  // A node of another site outlives a silent anchor without a restart. Its uptime must not let it, or a node
+  // that joins it, refute the force that it has obeyed (SPEC FQ7.1).
+  if (force.site !== node.self.site && elapsed(forced.since, now) > uptimeFrom + coldWait)
+    forgetUptimeBefore(step, after(forced.since, uptimeFrom))
   if (!isForced(node) && anchorSilence(node, now) >= anchorSilenceMax) {
     log(step, "warn", "force-given-up", { force: force.id, reason: "its node is not heard" })
     // No outcome is stored, so this node obeys again if the anchor was only cut off.
@@ -239,9 +246,10 @@ export function obey(step: ServiceStep, force: Force, since: Instant): void {
   const { self, forced, witness } = step.node
   const replaced = forced?.force ?? awaitedForce(step.node)
   const lost = replaced?.anchor ?? witness.forcedBy
-  // A named node comes too late for this: the operator may have accepted the loss already.
-  if (lost !== undefined && lost !== force.anchor && !force.off.includes(self.id))
-    doubtSets(step, lost, () => true)
+  // This node may be the only one that knows of the earlier force, even if the anchor is the same. A loss
+  // that was accepted meanwhile has begun a later history, which the doubt does not affect.
+  const isReplaced = replaced === undefined ? lost !== force.anchor : replaced.id !== force.id
+  if (lost !== undefined && isReplaced) doubtSets(step, lost, () => true)
   hold(step, force, since)
   // `hold` has made this the force that the node obeys, so `yieldsTicket` is now true for the tickets that a
   // forced other site may hold. The votes that this site has collected for them may outlast the force, and

@@ -65,6 +65,10 @@ export function noteNewsSent({ node, now }: Step): void {
   node.forceNewsAt = now
 }
 
+export function forgetUptimeBefore({ node }: Step, at: Instant): void {
+  node.runningSince = instant(Math.max(node.runningSince, at))
+}
+
 /** Another member has been running for this long, so the site has too. */
 export function noteUptime({ node, now }: Step, uptime: Millis): void {
   node.runningSince = instant(Math.min(node.runningSince, now - uptime))

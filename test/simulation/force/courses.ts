@@ -57,6 +57,18 @@ function cutDuringEnd(isReached: (cluster: ForcedCluster) => boolean): ForcedClu
   return cluster
 }
 
+/** North has a service of its own, so it is active while south is forced. */
+const busyNorth = {
+  ticket: [
+    { name: "north", sites: ["north"] },
+    { name: "main", sites: ["south", "north"] },
+  ],
+  service: [
+    service("shop", { ...selfLease, ticket: "north", nodes: ["n1"] }),
+    service(ledger, { ...selfLease, ticket: "main" }),
+  ],
+}
+
 export const courses = {
   "[FQ2] a node that has returned no longer counts as off"() {
     const cluster = forced(new ForcedCluster([4], "operator"), 4, 1, 2, 3)
@@ -264,6 +276,46 @@ export const courses = {
     cluster.world.start(1, 2)
     need(cluster.runsWithin(40), "the database waits")
     return cluster
+  },
+  "[FQ7] a survivor at another site does not refute the force at the witness"() {
+    const cluster = forced(new ForcedCluster([1, 3], "self-lease", busyNorth), 4, 2, 3)
+    cluster.world.witnessUp = true
+    cluster.run(5)
+    cluster.isolate(4)
+    cluster.run(60)
+    need(`${cluster.owners}` === "4", `the service runs on ${cluster.owners}`)
+    return cluster
+  },
+  "[FQ7] a node that was off does not refute the force with a survivor's uptime"() {
+    const cluster = forced(new ForcedCluster([2, 2], "self-lease", busyNorth), 4, 2, 3)
+    cluster.world.start(2)
+    cluster.run(5)
+    cluster.isolate(4)
+    cluster.run(25)
+    cluster.world.heal()
+    cluster.run(10)
+    need(`${cluster.owners}` === "4", "the force was refuted")
+    return cluster
+  },
+  "[FQ10] a named node that knew the first anchor doubts its sets"() {
+    const cluster = forced(new ForcedCluster([4], "database"), 4, 1, 2)
+    cluster.lose(3)
+    promoted(cluster, 4).lose(4)
+    cluster.world.start(1)
+    forced(cluster, 1, 2, 3, 4).world.start(2, 3)
+    cluster.run(40)
+    return promoted(cluster, 3)
+  },
+  "[FQ10] a reinstalled anchor that is forced again leaves the sets in doubt"() {
+    const cluster = forced(new ForcedCluster([4], "database"), 4, 1, 2)
+    cluster.lose(3)
+    promoted(cluster, 4).lose(4)
+    cluster.world.loseDisk(4)
+    cluster.world.host(4).marks = []
+    cluster.world.start(4)
+    forced(cluster, 4, 1, 2, 3).world.start(1, 2, 3)
+    cluster.run(40)
+    return promoted(cluster, 4)
   },
 } satisfies Record<string, () => ForcedCluster>
 

@@ -149,6 +149,11 @@ export const forceMutations: readonly Mutation[] = [
     "config.tickets.some(",
     "[].some(",
   ]),
+  missedIn(
+    "force-refuted-by-survivor",
+    "[FQ7] a survivor at another site does not refute the force at the witness",
+    ["step/force-changes.ts", "Math.max(node.runningSince, at)", "node.runningSince"],
+  ),
   missedIn("force-unannounced", "[FQ15] a force waits for the survivors to learn of it", [
     "recovery/forced.ts",
     "forced.uninformed.length > 0",
