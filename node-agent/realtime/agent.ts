@@ -37,6 +37,7 @@ import { Gate } from "../host/kernel/gate/gate.ts"
 import { bootId } from "../host/kernel/machine-identity.ts"
 import { Orphans } from "../host/kernel/orphans.ts"
 import { ServiceManager } from "../host/kernel/service-manager.ts"
+import { modprobePids } from "../host/watchdog/softdog.ts"
 import { Watchdog } from "../host/watchdog/watchdog.ts"
 import { kinds } from "../resources/kinds.ts"
 import { gateAtStart, gateChanged, writeGate } from "./gated-services.ts"
@@ -336,7 +337,7 @@ class Agent {
         () => this.#storeRun(),
         () => this.#links.udp.check(),
         () => this.#guard.check(),
-        () => this.#orphans?.collect(this.#links.spares.processes),
+        () => this.#orphans?.collect([...this.#links.spares.processes, ...modprobePids]),
       ],
       loop: () => this.#loop,
       deliver: (event) => this.#deliver(event),

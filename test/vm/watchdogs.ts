@@ -38,8 +38,8 @@ const devices: readonly Device[] = [
   { name: "softdog", hardware: [], modules: [], shown: "Software Watchdog" },
 ]
 
-const timeoutSeconds = 15
-const timings = { heartbeat_ms: 1_500, retransmit_ms: 800, gather_wait_ms: 1_000, lease_ms: 5_000 }
+const timeoutSeconds = 30
+const timings = { heartbeat_ms: 1_500, retransmit_ms: 2_000, gather_wait_ms: 2_500, lease_ms: 10_000 }
 
 const service = `
 [[service]]

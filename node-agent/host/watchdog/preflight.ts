@@ -13,7 +13,7 @@ export async function watchdogProblem(
   if (existsSync(device)) {
     if (isInUse(device, sys))
       return `${device} is in use, perhaps by systemd (RuntimeWatchdogSec) or a watchdog daemon`
-    const problem = isSoftdog(device) ? await softdogProblem() : driverProblem(device, timeout, sys)
+    const problem = isSoftdog(device) ? softdogProblem() : driverProblem(device, timeout, sys)
     return problem && `${device}: ${problem}`
   }
   if (!lacksWatchdog(device)) return `there is no ${device}`

@@ -1,10 +1,9 @@
 /** The kernel's own watchdog. It stands in for a missing device, and backs up any other (SPEC WD1, WD7). */
 import { execFile } from "node:child_process"
-import { constants, existsSync } from "node:fs"
-import { open } from "node:fs/promises"
+import { closeSync, constants, existsSync, openSync, readSync } from "node:fs"
 import { promisify } from "node:util"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
-import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
+import { err, ok, type Result, reasonOf, tryOr } from "../../../protocol/result.ts"
 import { listOptional, readOptional } from "../kernel/optional-files.ts"
 import { described, identities, isUnstoppable } from "./drivers.ts"
 
@@ -17,12 +16,20 @@ export function isSoftdog(device: string): boolean {
   return described(device, "identity") === identities.softdog
 }
 
+/** Running modprobes. If the agent reaped one as an orphan, Node would wait for it forever (SPEC H19). */
+export const modprobePids = new Set<number>()
+
 /** Returns the problem, if any. Hardware drivers are never loaded, because some reset healthy machines. */
 export function modprobe(...parameters: readonly string[]): Promise<string | undefined> {
-  return promisify(execFile)("modprobe", parameters, { timeout: 10_000 }).then(
-    () => undefined,
-    (cause) => `softdog cannot be loaded: ${reasonOf(cause).trim().split("\n").at(-1)}`,
-  )
+  const running = promisify(execFile)("modprobe", parameters, { timeout: 10_000 })
+  const { pid = 0 } = running.child
+  modprobePids.add(pid)
+  return running
+    .finally(() => modprobePids.delete(pid))
+    .then(
+      () => undefined,
+      (cause) => `softdog cannot be loaded: ${reasonOf(cause).trim().split("\n").at(-1)}`,
+    )
 }
 
 /** Makes softdog the default device. Returns the problem, if any. */
@@ -39,7 +46,7 @@ export async function softdogBeside(device: string): Promise<Result<string, stri
   const softdog = softdogDevice()
   if (softdog === undefined) return err(unloaded ?? "softdog is not listed in /sys/class/watchdog")
   if (isUnstoppable(softdog) && !isUnstoppable(device)) return err("softdog has nowayout")
-  const problem = await softdogProblem()
+  const problem = softdogProblem()
   return problem === undefined ? ok(softdog) : err(problem)
 }
 
@@ -50,8 +57,8 @@ function softdogDevice(): string | undefined {
 }
 
 /** sysfs hides softdog's options. The kernel's log has them until it wraps, and then the files decide. */
-export async function softdogProblem(): Promise<string | undefined> {
-  const logged = softdogDevice() === undefined ? "" : await softdogLog()
+export function softdogProblem(): string | undefined {
+  const logged = softdogDevice() === undefined ? "" : softdogLog()
   const files = ["/lib", "/run", "/etc"].flatMap((top) =>
     listOptional(`${top}/modprobe.d`)
       .filter((name) => name.endsWith(".conf"))
@@ -70,18 +77,19 @@ export function hasNoBoot(text: string): boolean {
   return Number([...text.matchAll(setting)].at(-1)?.[1] ?? 0) !== 0
 }
 
-async function softdogLog(): Promise<string> {
-  const log = await open("/dev/kmsg", constants.O_RDONLY | constants.O_NONBLOCK).catch(() => undefined)
+/** Synchronous, because a turn of a busy agent's loop for each record would delay the arming. */
+function softdogLog(): string {
+  const log = tryOr(() => openSync("/dev/kmsg", constants.O_RDONLY | constants.O_NONBLOCK), undefined)
   if (log === undefined) return ""
   const buffer = Buffer.alloc(8192)
   let lines = ""
   for (;;) {
     // Each read returns one record, and fails with EAGAIN after the last.
-    const { bytesRead } = await log.read(buffer).catch(() => ({ bytesRead: 0 }))
-    if (bytesRead === 0) break
-    const record = buffer.toString("latin1", 0, bytesRead)
+    const length = tryOr(() => readSync(log, buffer), 0)
+    if (length === 0) break
+    const record = buffer.toString("latin1", 0, length)
     if (record.includes("softdog")) lines += record
   }
-  await log.close()
+  closeSync(log)
   return lines
 }

@@ -95,7 +95,7 @@ export class Watchdog {
     if (device === undefined) return this.arm()
     this.#isLoading = true
     let problem = lacksWatchdog(device) ? await loadSoftdog() : undefined
-    if (isSoftdog(device)) problem ??= await softdogProblem()
+    if (isSoftdog(device)) problem ??= softdogProblem()
     const backup = await backupFor(device, native)
     // The node may have left meanwhile, or have been given another device.
     if (!this.#isLoading) return
