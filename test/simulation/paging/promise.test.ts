@@ -23,6 +23,15 @@ function expectOnePage(cluster: WitnessedWorld, incident: string): void {
   expect(cluster.told).toEqual([`trigger: ${incident}`, `resolve: ${incident}`])
 }
 
+test("[A24] an owner that was cut off for seconds does not get its healthy partner paged", () => {
+  const cluster = started("1x2", {}, { timings: {} })
+  for (const other of [2, "@witness"]) cluster.world.cut(1, other)
+  cluster.run(5)
+  cluster.world.heal()
+  cluster.run(200)
+  expectOnePage(cluster, "node-down node n1")
+})
+
 test.each(["1x2", "2x2"] as const)(
   "[A23] reports cost a healthy cluster of %s no post and no write",
   (layout) => {

@@ -269,6 +269,7 @@ function beginCondition(
   const is = after.get(symptom)
   if (is === undefined || is === was || was?.phase === "pending" || was?.phase === "open") return after
   if (evidence.standing(is) !== "ended" && !evidence.isOutdated(signal.event)) return after
+  if (isFromOtherHalf(before, is, at, now)) return before
   const text = "it had ended before it was reported"
   if (evidence.isEachEventNew && isMissedOutage(was, is, signal.event, now)) {
     const over = { ...is, detail: `already over (${text}): ${is.detail}` }
@@ -289,6 +290,26 @@ const lateMs = 5_000
 const reconnectedWithinMs = millis(35_000)
 /** Longer than any sensible `group_wait`. */
 const missedOutageMs = 300_000
+
+/** The half of a split site that has quorum reports the other half within this time. */
+const splitKnownWithinMs = 15_000
+
+/**
+ * A node that was cut off says on its return that it had lost the others. If the site reported the split when
+ * it happened, the nodes that were really missing already have their incidents.
+ */
+function isFromOtherHalf(known: Incidents, late: Incident, at: WallTime, now: WallTime): boolean {
+  const isThen = (began: WallTime): boolean =>
+    began < now && began > at - lateMs && began < at + splitKnownWithinMs
+  const isOtherSide = ({ kind, labels, reported, isMissed, beginnings }: Incident): boolean =>
+    kind === "node-down" &&
+    labels.site === late.labels.site &&
+    labels.node !== late.labels.node &&
+    reported?.node !== late.reported?.node &&
+    !isMissed &&
+    beginnings.some(isThen)
+  return late.kind === "node-down" && [...known.values()].some(isOtherSide)
+}
 
 /** Whether this is the first news of a critical incident, because the witness was away (SPEC A6). */
 function isMissedOutage(
