@@ -126,7 +126,7 @@ function pointerWarnings(config: ClusterConfig, site: string): readonly string[]
     config.nodes.flatMap((node) => {
       const fault = node.site === site && missingPointers(config, kinds, service).get(node.id)
       return fault
-        ? `warning: ${unreachableText(service.name, node.name, fault)}. Add one with quorumbeat config apply`
+        ? `warning: ${unreachableText(service.name, node.name, fault)}. Add one with quorumbeat config apply FILE`
         : []
     }),
   )

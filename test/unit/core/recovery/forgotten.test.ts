@@ -157,7 +157,7 @@ describe("[V12] a whole site asks the witness", () => {
       grantedAt: at(1000),
       waitedOut: false,
     }
-    const node = asking(9000, { voice })
+    const node = asking(9000, { voice, quorateAt: voice.epoch })
     if (node.ring !== undefined) node.ring = { ...node.ring, lease: at(12_000) }
     continueWithoutWitness(stepAt(node, 11_100))
     expect(node.withoutWitness).toBe(unaided)
