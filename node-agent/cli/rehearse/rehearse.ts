@@ -35,7 +35,16 @@ interface Report {
   /** Why the rehearsal did not begin, or why it stopped. */
   readonly problems: string[]
   readonly not_restored: string[]
+  /** Only if it has passed. */
+  not_tested?: readonly string[]
 }
+
+/** The ways in which a failover can fail after any rehearsal. */
+const neverTested = [
+  "the content of answers, such as an error page or an expired certificate; a health check can test that",
+  "whether the service needs something on its old node, which kept running",
+  "routers and firewalls between real clients and the nodes",
+]
 
 const gapMeaning = `A gap runs from the last status in which the service ran on the old node until it is reachable on the new one.
 Another node tries its ports and names as a client. Real clients also need time to reconnect.`
@@ -171,6 +180,7 @@ async function carryOut(
   }
   const hasPassed = report.problems.length + report.not_restored.length === 0
   report.outcome = signal.aborted ? "interrupted" : hasPassed ? "passed" : "failed"
+  if (report.outcome === "passed") report.not_tested = neverTested
   if (signal.reason instanceof CommandFailure) return signal.reason.status
   return hasPassed ? exitStatus.done : exitStatus.failed
 }
@@ -198,13 +208,17 @@ function switchoverLines(switchover: Switchover): readonly string[] {
   ]
 }
 
-function closingLines({ outcome, trips, switchovers, problems, not_restored }: Report): readonly string[] {
+function closingLines(report: Report): readonly string[] {
+  const { outcome, trips, problems, not_restored, not_tested = [] } = report
   if (outcome === "planned")
     return ["", "Nothing has changed. Add --yes to rehearse; each switchover interrupts the service."]
   if (outcome === "refused") return problems.map((problem) => `cannot rehearse: ${problem}`)
   if (not_restored.length > 0) return ["", outcome, ...not_restored.map((each) => `NOT RESTORED: ${each}`)]
   const skipped = trips.filter((trip) => trip.skipped !== undefined).length
-  const isPartial = switchovers.some(({ not_tested = [] }) => not_tested.length > 0)
-  const tested = `: ${trips.length - skipped} of ${trips.length} targets tested${isPartial ? ', apart from what is marked "not tested"' : ""}`
-  return ["", `${outcome}${outcome === "passed" ? tested : ""}; placement and preferences are as before`]
+  const tested = `: ${trips.length - skipped} of ${trips.length} targets tested, apart from what is marked "not tested"`
+  return [
+    "",
+    ...not_tested.map((text) => `not tested: ${text}`),
+    `${outcome}${outcome === "passed" ? tested : ""}; placement and preferences are as before`,
+  ]
 }

@@ -155,7 +155,8 @@ export class PortWatch {
       this.#options.config().checksum,
       ...listeners.map(({ inode, lineage }) => `${inode} ${lineage.length}`),
     ].join()
-    if (this.#table?.version !== version) this.#table = { version, table: new SocketTable(listeners) }
+    if (this.#table?.version !== version)
+      this.#table = { version, table: new SocketTable(listeners, this.#options.runtimeDirectory) }
     return this.#table.table
   }
 

@@ -13,10 +13,12 @@ import { type Knock, knock } from "../../host/kernel/knock.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import { type Ruleset, readOwnRuleset } from "../firewall/ruleset.ts"
 import { allEntrances } from "./addresses.ts"
+import { repliesToQuery } from "./dns-query.ts"
 import { closedText, type Door, doorsOf, firewallAt, type Place, servingSockets } from "./doors.ts"
 import { GapWatch } from "./gap-watch.ts"
 import { secondaryFindings } from "./name-servers.ts"
 import type { PortWatch } from "./port-watch.ts"
+import { type Routing, routingAt } from "./routing.ts"
 import { networkId, type Socket, socketsIn } from "./sockets.ts"
 
 /** As many as fit into a question. */
@@ -37,6 +39,8 @@ export const clientQuestion = v.variant("kind", [
   v.object({ kind: v.literal("client-inspect"), service }),
   // A `Knock` for each target.
   v.object({ kind: v.literal("client-knock"), service, targets }),
+  // Sends a DNS query over UDP, and returns `hasReplied`.
+  v.object({ kind: v.literal("client-query"), service, address: v.string() }),
   // Begins to measure a gap, during which none of the targets answers.
   v.object({ kind: v.literal("client-watch"), service, targets }),
   // Ends that, and returns `gap_ms`.
@@ -56,6 +60,7 @@ export interface Inspection extends Pick<Ruleset, "limited" | "redirects"> {
   readonly others: readonly Socket[]
   /** Those of their doors that the firewall narrows. Undefined if it cannot be read. */
   readonly doors: readonly JudgedDoor[] | undefined
+  readonly routing: readonly Routing[]
 }
 
 interface JudgedDoor extends Door {
@@ -81,6 +86,10 @@ export function clientAnswers(
     if (question.kind === "client-name-servers") return secondaryFindings(placeOf(name, ports).service)
     if (question.kind === "client-resolve") return resolve(config(), name, question.record)
     if (question.kind === "client-knock") return Promise.all(await knockAt(config(), name, question.targets))
+    if (question.kind === "client-query") {
+      requireAddresses(config(), name, [question.address])
+      return { hasReplied: await repliesToQuery(question.address, timeouts.knock) }
+    }
     const earlier = watches.get(name)
     watches.delete(name)
     if (question.kind === "client-gap") return { gap_ms: await earlier?.end() }
@@ -97,14 +106,22 @@ export function clientAnswers(
   return (question) => answer(question).catch((cause) => ({ error: reasonOf(cause) }))
 }
 
+function requireAddresses(config: ClusterConfig, name: string, wanted: readonly string[]): void {
+  const allowed = allEntrances(config, name).flatMap(({ addresses }) => addresses)
+  for (const address of wanted)
+    if (!allowed.includes(address)) throw new Error(`${address} is not an address of service ${name}`)
+}
+
 async function knockAt(
   config: ClusterConfig,
   name: string,
   wanted: readonly Target[],
 ): Promise<readonly Promise<Knock>[]> {
-  const allowed = allEntrances(config, name).flatMap(({ addresses }) => addresses)
-  for (const [address] of wanted)
-    if (!allowed.includes(address)) throw new Error(`${address} is not an address of service ${name}`)
+  requireAddresses(
+    config,
+    name,
+    wanted.map(([address]) => address),
+  )
   const native = await loadNative()
   if (native.kind === "error") throw new Error(native.error)
   return wanted.map(([address, port]) => knock(native.value, address, port, timeouts.knock))
@@ -150,6 +167,7 @@ async function inspect(name: string, ports: PortWatch): Promise<Inspection> {
     sockets,
     others,
     doors,
+    routing: await routingAt(place, ruleset?.translations ?? []),
     limited: ruleset?.limited ?? [],
     redirects: ruleset?.redirects ?? true,
   }

@@ -8,8 +8,10 @@ import { tryOr } from "../../../protocol/result.ts"
 import type { ExpectedObstacle } from "../../core/step/obstacle.ts"
 import { bootId } from "../../host/kernel/machine-identity.ts"
 import type { Binding, Listener } from "../../host/programs/listeners.ts"
+import { markOf } from "../../host/programs/started-processes.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
 import { type UnitSockets, unitSocketsOf } from "../../resources/systemd/sockets.ts"
+import { readRecord, recordPath } from "../services/sequence/resource-record.ts"
 
 export interface Socket extends Binding {
   /** The name of the process that holds it. */
@@ -46,8 +48,11 @@ export function socketsIn(listeners: readonly Listener[]): readonly Socket[] {
 export class SocketTable {
   readonly all: readonly Listener[]
   readonly #units = new Map<string, UnitSockets>()
+  readonly #runtimeDirectory: string | undefined
 
-  constructor(all: readonly Listener[]) {
+  /** With `runtimeDirectory`, it also recognizes daemons that overwrite their environment, as nginx does. */
+  constructor(all: readonly Listener[], runtimeDirectory?: string) {
+    this.#runtimeDirectory = runtimeDirectory
     this.all = all
   }
 
@@ -56,15 +61,24 @@ export class SocketTable {
     const group = this.#units.get(name) ?? (await unitSocketsOf(resources))
     this.#units.set(name, group)
     const units = [...group.units, ...resources.flatMap((each) => kindOf(each).software?.(each).units ?? [])]
+    const marks = resources.flatMap((resource) => this.#markOfStart(name, resource.name) ?? [])
     return this.all.filter((listener) => {
       const { lineage, address } = listener
       if (lineage[0]?.pid === 1)
         return group.sockets.some((socket) => isSamePort(socket, listener) && socket.address === address)
+      if (marks.some((mark) => lineage[0] !== undefined && markOf(lineage[0].pid) === mark)) return true
       return lineage.some(
         ({ variables, groups }) =>
           variables.includes(`QUORUMBEAT_SERVICE=${name}`) || units.some((unit) => groups.includes(unit)),
       )
     })
+  }
+
+  #markOfStart(service: string, resource: string): number | undefined {
+    if (this.#runtimeDirectory === undefined) return undefined
+    const mark = readRecord(recordPath(this.#runtimeDirectory, service, resource)).processes?.mark
+    // The agent may have inherited the mark, and passed it on to other programs.
+    return mark === undefined || mark === markOf(process.pid) ? undefined : mark
   }
 
   /** The listeners that belong to none of these services. */

@@ -13,21 +13,39 @@ import {
   type Rule,
 } from "./rules.ts"
 
+/** The chains that can drop a packet for this machine, in the order in which it passes them. */
+export const inboundChains = [
+  { table: "raw", base: "PREROUTING" },
+  { table: "mangle", base: "PREROUTING" },
+  { table: "mangle", base: "INPUT" },
+  { table: "filter", base: "INPUT" },
+] as const
+
 /** `program` is the variant of iptables whose rules `text` lists. */
 export function iptablesBlocks(program: string, text: string, packet: Packet): readonly Block[] {
-  const lines = (/^\*filter$(.*?)^COMMIT$/ms.exec(text)?.[1] ?? "").split("\n")
+  return inboundChains.flatMap((chain) => blocksIn(chain, program, text, packet))
+}
+
+function blocksIn(
+  { table, base }: (typeof inboundChains)[number],
+  program: string,
+  text: string,
+  packet: Packet,
+): readonly Block[] {
+  const command = table === "filter" ? program : `${program} -t ${table}`
+  const lines = (new RegExp(`^\\*${table}$(.*?)^COMMIT$`, "ms").exec(text)?.[1] ?? "").split("\n")
   const rulesOf = (chain: string): readonly Rule[] =>
     lines.filter((line) => line.startsWith(`-A ${chain} `)).map((line) => ruleIn(line, lines, packet))
-  const policy = lines.some((line) => line.startsWith(":INPUT DROP")) ? "drop" : "accept"
-  const chains = droppingChains(rulesOf, "INPUT", policy)
+  const policy = lines.some((line) => line.startsWith(`:${base} DROP`)) ? "drop" : "accept"
+  const chains = droppingChains(rulesOf, base, policy)
   if (chains === undefined) return []
   const { port, protocol } = packet
   return chains.some((chain) => /^ufw6?-user-input$/.test(chain))
     ? [{ name: "ufw", command: `ufw prepend allow ${port}/${protocol}` }]
     : [
         {
-          name: `chain INPUT of ${program}`,
-          command: `${program} -I INPUT -p ${protocol} --dport ${port} -j ACCEPT`,
+          name: `chain ${base} of ${command}`,
+          command: `${command} -I ${base} -p ${protocol} --dport ${port} -j ACCEPT`,
         },
       ]
 }

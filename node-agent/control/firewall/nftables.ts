@@ -1,6 +1,7 @@
 /** Finds blocks in the output of `nft -j list ruleset`, which includes the rules of firewalld. */
 import { isIPv6 } from "node:net"
 import { parseJson } from "../../../protocol/json.ts"
+import { inboundChains } from "./iptables.ts"
 import {
   type Action,
   allOf,
@@ -40,6 +41,8 @@ interface Statement {
     readonly key: Selector
     readonly data: { readonly set?: readonly [unknown, Statement][] }
   }
+  readonly dnat?: { readonly addr?: unknown; readonly port?: unknown }
+  readonly redirect?: { readonly port?: unknown } | null
   readonly jump?: { readonly target: string }
   readonly goto?: { readonly target: string }
 }
@@ -47,12 +50,14 @@ interface Statement {
 export function nftablesBlocks(entries: readonly Entry[], packet: Packet): readonly Block[] {
   const families = ["inet", isIPv6(packet.destination) ? "ip6" : "ip"]
   return entries.flatMap(({ chain }): readonly Block[] => {
-    if (chain?.hook !== "input" || !families.includes(chain.family)) return []
+    if ((chain?.hook !== "input" && chain?.hook !== "prerouting") || !families.includes(chain.family))
+      return []
     const { family, table, name, policy } = chain
     // The gate opens with the service's lease.
     if (isGateTable(table)) return []
     // This chain is read from iptables-save, because `nft` does not show all its conditions.
-    if (family !== "inet" && table === "filter" && name === "INPUT") return []
+    if (family !== "inet" && inboundChains.some((known) => known.table === table && known.base === name))
+      return []
     const own = entries.find((each) => each.table?.family === family && each.table.name === table)
     if (String(own?.table?.flags).includes("dormant")) return []
     const rulesOf = (wanted: string): readonly Rule[] =>
@@ -165,7 +170,7 @@ const otherProtocols = ({ destination, protocol }: Packet): readonly string[] =>
 ]
 
 /** The elements of a list or an anonymous set, or the single value. */
-function valuesIn(right: unknown): readonly unknown[] {
+export function valuesIn(right: unknown): readonly unknown[] {
   if (Array.isArray(right)) return right
   return typeof right === "object" && right !== null && "set" in right ? valuesIn(right.set) : [right]
 }

@@ -1,5 +1,5 @@
 /**
- * Follows a sender's first packet through the input chains of a firewall. A condition that is not understood
+ * Follows a sender's first packet through the chains of a firewall. A condition that is not understood
  * may or may not match, so a block is reported only if every possible path drops the packet. The absence
  * of a block proves nothing.
  */

@@ -10,6 +10,7 @@ import { ask, outputOf } from "../../host/programs/query.ts"
 import { iptablesBlocks } from "./iptables.ts"
 import { entriesIn, fillInSets, isGateTable, nftablesBlocks } from "./nftables.ts"
 import type { Block, Packet } from "./rules.ts"
+import { iptablesTranslations, nftablesTranslations, type Translation } from "./translations.ts"
 
 export interface Ruleset {
   /** Rules that cannot be read yield no blocks. */
@@ -18,6 +19,7 @@ export interface Ruleset {
   readonly limited: readonly number[]
   /** Some rule translates destinations, so clients may use a port on which nothing listens. */
   readonly redirects: boolean
+  readonly translations: readonly Translation[]
 }
 
 /** Returns the output, or undefined if the program fails. */
@@ -46,6 +48,7 @@ export async function readRuleset(run: Run): Promise<Ruleset> {
           : [],
       ),
     ],
+    translations: [...nftablesTranslations(entries), ...iptablesTranslations(saved.join("\n"))],
     limited: [...new Set(limits.join().match(/\d+/g))].map(Number),
     redirects: rules.some((rule) => /"(dnat|redirect|tproxy)":|DNAT|REDIRECT|TPROXY/.test(rule)),
   }
@@ -59,7 +62,9 @@ export async function readOwnRuleset(): Promise<Ruleset | undefined> {
   const isNeeded = (program: string): boolean => {
     if (program === "nft") return !tables.every(isGateTable)
     const legacy = readOptional(`/proc/net/${program.startsWith("ip6") ? "ip6" : "ip"}_tables_names`) ?? ""
-    return legacy.includes("filter") || (!program.includes("legacy") && tables.includes("filter"))
+    return ["filter", "raw", "mangle", "nat"].some(
+      (table) => legacy.includes(table) || (!program.includes("legacy") && tables.includes(table)),
+    )
   }
   const outputs: (string | undefined)[] = []
   let hasFailed = false

@@ -59,7 +59,7 @@ export function isAmong(known: StartedProcesses["main"], { pid, startTime }: Pro
   return known.some((each) => each.pid === pid && each.startTime === startTime)
 }
 
-function markOf(pid: number): number | undefined {
+export function markOf(pid: number): number | undefined {
   const limits = readOptional(`/proc/${pid}/limits`, "latin1")
   return limits === undefined ? undefined : Number(/\slocks +(\d+)/m.exec(limits)?.[1])
 }

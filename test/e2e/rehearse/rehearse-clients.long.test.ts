@@ -20,7 +20,8 @@ const own = `${folder}/$QUORUMBEAT_NODE`
 const shell = (script: string) => ["/bin/sh", "-c", script]
 const server = {
   start: shell(
-    `setsid ${process.execPath} ${folder}/server.cjs $(cat ${own}.host) >/dev/null 2>&1 & echo $! >${own}.pid`,
+    // Like nginx, the server does not keep the environment that names its service.
+    `setsid env -i ${process.execPath} ${folder}/server.cjs $(cat ${own}.host) >/dev/null 2>&1 & echo $! >${own}.pid`,
   ),
   stop: shell(`[ ! -e ${own}.pid ] || kill $(cat ${own}.pid); rm -f ${own}.pid`),
   monitor: shell(`[ -e ${own}.pid ] || exit 7`),
@@ -77,6 +78,7 @@ it("reaches each port on both ways, and the server notices nothing", long, async
       not_tested: [expect.stringContaining("UDP port 53")],
     })),
   )
+  expect(JSON.parse(output).not_tested).toContainEqual(expect.stringContaining("content of answers"))
   expect(existsSync(join(folder, "disturbed"))).toBe(false)
 })
 
@@ -112,6 +114,18 @@ it("fails if the program listens only on the target's own address", long, async 
   expect((await lab.serviceAt(owner))?.owner).toBe(owner)
 })
 
+it("fails if only the owner redirects a port to the service", long, async () => {
+  const { owner } = await pair()
+  const nft = (text: string) => void lab.stage.network.run(owner, "nft", ["-f", "-"], text)
+  nft(
+    "table ip own {\nchain early {\ntype nat hook prerouting priority -100\ntcp dport 81 redirect to :80\n}\n}\n",
+  )
+  onTestFinished(() => nft("delete table ip own\n"))
+  const { status, output } = await run(owner, "rehearse --yes --hold 0")
+  expect(output).toContain("nothing answers on TCP port 81 at 10.78.69.100")
+  expect(status).toBe(1)
+})
+
 it("fails if the target cannot set the pointer", long, async () => {
   const { owner, standby } = await pair()
   mistake(`${standby}.denied`)
@@ -129,4 +143,7 @@ it("[LN13] tries no address that the service does not have", long, async () => {
     targets: [[address, 80]],
   })
   expect(answer).toEqual({ kind: "error", error: `${address} is not an address of service web` })
+  expect(await askAboutClients(runtimeDirectory, { kind: "client-query", service: "web", address })).toEqual(
+    answer,
+  )
 })

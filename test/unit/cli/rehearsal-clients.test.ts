@@ -4,6 +4,7 @@ import { expect, it } from "vitest"
 import { compare, expectedSockets } from "../../../node-agent/cli/rehearse/client/comparison.ts"
 import { keyOf, type Sighting } from "../../../node-agent/cli/rehearse/client/sighting.ts"
 import type { Inspection } from "../../../node-agent/control/clients/questions.ts"
+import type { Routing } from "../../../node-agent/control/clients/routing.ts"
 import type { Socket } from "../../../node-agent/control/clients/sockets.ts"
 import type { MachineFinding } from "../../../node-agent/control/preflight/check.ts"
 import { withPortsCompared } from "../../../node-agent/control/preflight/ports.ts"
@@ -30,7 +31,7 @@ type Facts = Partial<Inspection & Sighting> & { readonly answers?: readonly numb
 
 function seen(
   index: number,
-  { answers = [80], sockets = [tcp(80)], others = sockets, doors = [], ...more }: Facts,
+  { answers = [80], sockets = [tcp(80)], others = sockets, doors = [], routing = [], ...more }: Facts,
 ): Sighting {
   const owner = nodes[index]
   assert(owner !== undefined, "the site has three nodes")
@@ -44,18 +45,62 @@ function seen(
     programs: "",
     omissions: [],
     resolved: new Map(),
+    queries: new Map(),
     knocks: new Map(answers.map((port) => [keyOf(address, port), "answered"])),
-    inside: { network: owner.name, sockets, others, doors, limited: [], redirects: false },
+    inside: { network: owner.name, sockets, others, doors, routing, limited: [], redirects: false },
     ...more,
   }
 }
 
 const admin: Facts = { sockets: [tcp(80), tcp(9000)], doors: closed(tcp(9000)) }
 const loopback: Facts = { sockets: [tcp(80, "127.0.0.1")], answers: [] }
+const routed = (facts: Partial<Routing> = {}): Facts => ({
+  routing: [{ address, hasDefaultRoute: true, forwards: false, translations: [], ...facts }],
+})
+const gateway = (forwards: boolean): Facts => ({ ...routed({ forwards }), sockets: [], answers: [0] })
+const redirected = ({ protocol, port }: Socket): Facts => ({
+  ...routed({
+    translations: [{ protocol, port: 81, destination: undefined, toAddress: undefined, toPort: port }],
+  }),
+  answers: [80, 81],
+})
+const refusing: Facts = {
+  ...routed(),
+  knocks: new Map([
+    [keyOf(address, 80), "answered"],
+    [keyOf(address, 81), "refused"],
+  ]),
+}
+const nameServer = (hasReplied: boolean): Facts => ({
+  sockets: [tcp(53), udp],
+  answers: [53],
+  queries: new Map([[address, hasReplied]]),
+})
 
 it.each<[string, Facts, Facts, RegExp]>([
   ["equal nodes", {}, {}, /^$/],
   ["another program on one node", { others: [tcp(3000)], answers: [80, 3000] }, {}, /^$/],
+  [
+    "a missing default route",
+    routed(),
+    routed({ hasDefaultRoute: false }),
+    /^fault: it has no default route/,
+  ],
+  ["an isolated network", routed({ hasDefaultRoute: false }), routed({ hasDefaultRoute: false }), /^$/],
+  ["a gateway that does not forward", gateway(true), gateway(false), /^fault: .*ip_forward is 0/],
+  ["a gateway that forwards", gateway(true), gateway(true), /^untested: traffic/],
+  ["forwarding beside a server", routed({ forwards: true }), routed(), /^untested: .*ip_forward is 0/],
+  ["a redirect on both", redirected(tcp(80)), redirected(tcp(80)), /^$/],
+  ["a missing redirect", redirected(tcp(80)), refusing, /^fault: nothing answers on TCP port 81/],
+  ["another program's redirect", redirected(tcp(3000)), refusing, /^$/],
+  [
+    "a missing UDP redirect",
+    { ...redirected(udp), sockets: [udp] },
+    { ...routed(), sockets: [udp] },
+    /^fault: nothing answers on UDP port 81/m,
+  ],
+  ["a name server that replies", nameServer(true), nameServer(true), /^$/],
+  ["a name server that is silent over UDP", nameServer(true), nameServer(false), /^fault: UDP port 53/],
   ["a silent port", {}, { answers: [] }, /^fault: .* does not answer n3/],
   ["loopback on the target", {}, loopback, /^fault: nothing listens on TCP port 80/],
   ["loopback on both", loopback, loopback, /^fault: nothing listens at/],

@@ -36,3 +36,27 @@ it("names the command that opens the port in ufw", async () => {
     { name: "ufw", command: "ufw prepend allow 8080/tcp" },
   ])
 })
+
+it.each(["raw", "mangle"])("finds a drop in the table %s", async (table) => {
+  const rules = `*${table}\n-A PREROUTING -p tcp -m tcp --dport 8080 -j DROP\nCOMMIT\n`
+  expect((await rulesetOf("iptables-save", rules)).blocksOf(packet)).toMatchObject([
+    { command: `iptables -t ${table} -I PREROUTING -p tcp --dport 8080 -j ACCEPT` },
+  ])
+})
+
+it.each([
+  [
+    "--dports 80,81 -j REDIRECT --to-ports 8080",
+    [{ port: 80, toPort: 8080, toAddress: undefined }, { port: 81 }],
+  ],
+  [
+    "-d 10.0.0.50/32 --dport 80 -j DNAT --to-destination 10.1.0.1",
+    [{ destination: "10.0.0.50", toAddress: "10.1.0.1", toPort: 80 }],
+  ],
+  ["--dport 80 -j DNAT --to-destination [fd00::1]:81", [{ toAddress: "fd00::1", toPort: 81 }]],
+  ["! --dport 80 -j REDIRECT --to-ports 8080", []],
+])("reads the translation %s", async (rule, expected) => {
+  expect((await rulesetOf("iptables-save", `-A PREROUTING -p tcp ${rule}`)).translations).toMatchObject(
+    expected,
+  )
+})

@@ -12,8 +12,8 @@ import { counterpart } from "../../../control/clients/doors.ts"
 import { type Inspection, type Target, targetsMax } from "../../../control/clients/questions.ts"
 import type { Socket } from "../../../control/clients/sockets.ts"
 import type { Switchover } from "../observer.ts"
-import { compare, expectedSockets, type Remark, ttlMax } from "./comparison.ts"
-import { keyOf, type Scene, type Sighting, sight } from "./sighting.ts"
+import { compare, expectedSockets, ttlMax } from "./comparison.ts"
+import { keyOf, type Remark, type Scene, type Sighting, sight, translatedPorts } from "./sighting.ts"
 
 export interface ClientOptions extends Scene {
   /** Time in ms that a started service has to answer. */
@@ -147,7 +147,7 @@ export class Client {
     /** How long after its start the service was ready for all clients, at most. */
     for (let delay = 0; isCurrent(); delay = performance.now() - began) {
       const pointers = this.#pointerRemarks(owner)
-      now = await sight(this.#options, owner, this.#expected, now)
+      now = await sight(this.#options, owner, [...this.#expected, ...translatedPorts(home.inside)], now)
       const remarks = [...pointers, ...compare(home, now, this.#expected)]
       if (remarks.every((remark) => !isFault(remark))) remarks.push(...(await this.#nameServerRemarks(now)))
       const faults = remarks.filter(isFault)

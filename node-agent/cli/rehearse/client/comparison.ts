@@ -5,29 +5,31 @@
  * that is closed on purpose, proves nothing and is listed as not tested.
  */
 import { isIPv6 } from "node:net"
+import { dnsPort } from "../../../control/clients/dns-query.ts"
 import { counterpart, type Door, isSameDoor } from "../../../control/clients/doors.ts"
 import type { Inspection } from "../../../control/clients/questions.ts"
 import { isSamePort, mayServe, portName, type Socket } from "../../../control/clients/sockets.ts"
-import { keyOf, possibleSockets, type Sighting } from "./sighting.ts"
-
-/** `closed` is a fault that waiting does not cure, and `stale` one that ends with a TTL. */
-export interface Remark {
-  readonly kind: "reached" | "untested" | "fault" | "closed" | "stale"
-  readonly text: string
-}
+import { compareRouting } from "./routing.ts"
+import {
+  hasAnswered,
+  isComparable,
+  keyOf,
+  listenersOf,
+  possibleSockets,
+  type Remark,
+  type Sighting,
+} from "./sighting.ts"
 
 /** In seconds. A rehearsal does not wait for a longer TTL. */
 export const ttlMax = 120
 
-const hasAnswered = ({ knocks }: Sighting, address: string, port: number): boolean =>
-  knocks.get(keyOf(address, port)) === "answered"
+const isAnswering = (sighting: Sighting, { protocol, address, port }: Door): boolean =>
+  protocol === "tcp"
+    ? hasAnswered(sighting, address, port)
+    : port === dnsPort && sighting.queries.get(address) === true
 const ruleFor = ({ inside }: Sighting, door: Door) => inside?.doors?.find((each) => isSameDoor(each, door))
 const listenerAt = (sockets: readonly Socket[], door: Door) =>
   sockets.find((socket) => isSamePort(socket, door) && mayServe(socket, door.address))
-const listenersOf = ({ inside }: Sighting): readonly Socket[] => [
-  ...(inside?.sockets ?? []),
-  ...(inside?.others ?? []),
-]
 
 /**
  * The sockets that the service had on its original owner. They include those that were gone `afterwards`.
@@ -74,6 +76,7 @@ export function compare(home: Sighting, now: Sighting, expected: readonly Socket
   return [
     ...remarks,
     ...whollyClosed(now, ports),
+    ...compareRouting(home, now, expected),
     ...now.names.flatMap((name) => compareName(home, now, name)),
     ...untested.map((text): Remark => ({ kind: "untested", text })),
   ]
@@ -84,8 +87,8 @@ function compareDoor(home: Sighting, now: Sighting, door: Door, before: string):
   const { protocol, port, address } = door
   const old = { ...door, address: before }
   const name = `${portName(door)} at ${address}`
-  const answered = protocol === "tcp" && hasAnswered(home, before, port)
-  const answers = protocol === "tcp" && hasAnswered(now, address, port)
+  const answered = isAnswering(home, old)
+  const answers = isAnswering(now, door)
   const wasOpen = listenerAt(listenersOf(home), old) !== undefined && ruleFor(home, old)?.closed === undefined
   const fault = wasOpen ? faultInside(home, now, door, answers) : undefined
   if (fault !== undefined) return [fault]
@@ -107,22 +110,17 @@ function compareDoor(home: Sighting, now: Sighting, door: Door, before: string):
   }
   const { prober } = now
   const outcome = now.knocks.get(keyOf(address, port)) === "refused" ? "refuses" : "does not answer"
-  if (answered && isComparable(home, now, address))
-    return [{ kind: "fault", text: `${name} ${outcome} ${prober?.name}` }]
+  const wasTried = protocol === "tcp" || (port === dnsPort && now.queries.has(address))
+  const hint = protocol === "udp" ? ", or replies from another address" : ""
+  if (answered && wasTried && isComparable(home, now, address))
+    return [{ kind: "fault", text: `${name} ${outcome} ${prober?.name}${hint}` }]
   if (now.local.includes(address) && now.inside !== undefined && !listenerAt(listenersOf(now), door))
     return []
-  if (protocol === "udp") return untested("because only the service's own protocol would get an answer")
+  if (!wasTried) return untested("because only the service's own protocol would get an answer")
   if (prober === undefined) return []
   return untested(
     `which ${outcome} ${prober.name}${answered ? ", perhaps for lack of a route" : `, and was not reached on ${home.owner.name} either`}`,
   )
-}
-
-/** A node may have no route to an address at another site, or to the outside of its own NAT. */
-function isComparable(home: Sighting, { prober, owner, local }: Sighting, address: string): boolean {
-  if (prober === undefined) return false
-  if (home.addresses.includes(address)) return true
-  return prober.site === owner.site ? local.includes(address) : home.prober?.site !== home.owner.site
 }
 
 /** What the owner itself knows against a door that was open on the original owner. */

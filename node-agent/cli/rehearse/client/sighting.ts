@@ -1,8 +1,10 @@
 /** Looks at a running service from both sides: its owner lists the ports, and another node tries them. */
 import type { ClusterConfig, NodeConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { ServicePort } from "../../../../protocol/configuration/ports.ts"
 import { serviceOn } from "../../../../protocol/configuration/scope.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import { type Entrances, entrancesOn } from "../../../control/clients/addresses.ts"
+import { dnsPort } from "../../../control/clients/dns-query.ts"
 import { programsOf } from "../../../control/clients/port-watch.ts"
 import {
   type ClientQuestion,
@@ -33,11 +35,33 @@ export interface Sighting extends Entrances {
   readonly omissions: readonly string[]
   /** By `keyOf`. */
   readonly knocks: ReadonlyMap<string, Knock["outcome"]>
+  /** If the service is a name server: whether each address has replied to a query over UDP. */
+  readonly queries: ReadonlyMap<string, boolean>
   /** The addresses that the prober's resolver has for each name. */
   readonly resolved: ReadonlyMap<string, readonly string[]>
 }
 
 export const keyOf = (address: string, port: number): string => `${address} ${port}`
+
+/** `closed` is a fault that waiting does not cure, and `stale` one that ends with a TTL. */
+export interface Remark {
+  readonly kind: "reached" | "untested" | "fault" | "closed" | "stale"
+  readonly text: string
+}
+
+export const hasAnswered = ({ knocks }: Sighting, address: string, port: number): boolean =>
+  knocks.get(keyOf(address, port)) === "answered"
+export const listenersOf = ({ inside }: Sighting): readonly Socket[] => [
+  ...(inside?.sockets ?? []),
+  ...(inside?.others ?? []),
+]
+
+/** A node may have no route to an address at another site, or to the outside of its own NAT. */
+export function isComparable(home: Sighting, { prober, owner, local }: Sighting, address: string): boolean {
+  if (prober === undefined) return false
+  if (home.addresses.includes(address)) return true
+  return prober.site === owner.site ? local.includes(address) : home.prober?.site !== home.owner.site
+}
 
 /** SSH and rpcbind belong to the machine. */
 const machinePorts = [22, 111]
@@ -49,11 +73,15 @@ export function possibleSockets(inside: Inspection | undefined): readonly Socket
   )
 }
 
+export function translatedPorts(inside: Inspection | undefined): readonly ServicePort[] {
+  return inside?.routing.flatMap(({ translations }) => translations) ?? []
+}
+
 /** Tries the service's ports and `expected`, or else all possible ones. Keeps the answers of `earlier`. */
 export async function sight(
   scene: Scene,
   owner: NodeConfig,
-  expected?: readonly Socket[],
+  expected?: readonly ServicePort[],
   earlier?: Sighting,
 ): Promise<Sighting> {
   const { config, service, ask } = scene
@@ -65,7 +93,12 @@ export async function sight(
   const possible = possibleSockets(isAddressed ? inside : undefined).filter((socket) =>
     entrances.local.some((address) => mayServe(socket, address)),
   )
-  const ports = [...(inside?.sockets ?? []), ...(expected ?? possible)]
+  const wanted = [...(inside?.sockets ?? []), ...(expected ?? [...possible, ...translatedPorts(inside)])]
+  const isNameServer = ["tcp", "udp"].every((transport) =>
+    wanted.some(({ protocol, port }) => protocol === transport && port === dnsPort),
+  )
+  const queries = new Map(earlier?.queries)
+  const ports = wanted
     .flatMap(({ protocol, port }) => (protocol === "tcp" ? [port] : []))
     // Attempts before the program listens would use up the rate limit.
     .filter((port) => !inside?.limited.includes(port) || inside.others.some((socket) => socket.port === port))
@@ -82,6 +115,7 @@ export async function sight(
     programs: programsOf(serviceOn(service, [owner])),
     inside,
     knocks,
+    queries,
     resolved,
   }
   const probers = config.nodes
@@ -96,6 +130,16 @@ export async function sight(
     }
     for (const [index, target] of targets.entries())
       knocks.set(keyOf(...target), answers.value[index]?.outcome ?? "silent")
+    for (const address of entrances.addresses) {
+      if (!isNameServer || queries.get(address) || knocks.get(keyOf(address, dnsPort)) !== "answered")
+        continue
+      const query = await ask<{ hasReplied: boolean }>(prober, {
+        kind: "client-query",
+        service: service.name,
+        address,
+      })
+      if (query.kind === "ok") queries.set(address, query.value.hasReplied)
+    }
     for (const { record } of entrances.names) {
       const found = await ask<readonly string[]>(prober, {
         kind: "client-resolve",

@@ -1,4 +1,5 @@
 /** `<runtime dir>/<service>~<resource>.record`: what the next control process needs for a stop. */
+import { join } from "node:path"
 import { parseJson } from "../../../../protocol/json.ts"
 import { removeQuietly, replaceFileNow } from "../../../host/files/replace.ts"
 import { bootId } from "../../../host/kernel/machine-identity.ts"
@@ -30,4 +31,8 @@ export function writeRecord(path: string, record: ResourceRecord): void {
     // A full disk must not prevent a stop, and no record is safer than a stale one.
     removeQuietly(path)
   }
+}
+
+export function recordPath(runtimeDirectory: string, service: string, resource: string): string {
+  return join(runtimeDirectory, `${service}~${resource}.record`)
 }

@@ -2,7 +2,6 @@
  * Starts and stops one resource, and verifies the result with its monitor and its processes (SPEC S35, S36).
  * Addresses and ports need no verification, because the agent itself changes them in the kernel.
  */
-import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { type AdjustedInstant, after, elapsed, millis } from "../../../../protocol/units.ts"
 import type { ExpectedObstacle } from "../../../core/step/obstacle.ts"
@@ -27,7 +26,7 @@ import { kindOf } from "../../../resources/kinds.ts"
 import { type Finding, failedCheck, neverStarted, type Resource } from "../../../resources/resource.ts"
 import { MonitorProof } from "./monitor-proof.ts"
 import { MonitorTargets } from "./monitor-targets.ts"
-import { type ResourceRecord, readRecord, writeRecord } from "./resource-record.ts"
+import { type ResourceRecord, readRecord, recordPath, writeRecord } from "./resource-record.ts"
 
 /** A clone that is active before this many probes have found it stopped has come back (SPEC S35.4). */
 const probesAfterStop = 3
@@ -70,7 +69,7 @@ export class VerifiedResource {
     this.#targets = new MonitorTargets(resource.monitorLine ?? [], context)
     this.#proof = new MonitorProof(resource, context)
     this.#surroundings = surroundings
-    this.#path = join(context.runtimeDirectory, `${context.service}~${config.name}.record`)
+    this.#path = recordPath(context.runtimeDirectory, context.service, config.name)
     this.#record = this.isProgram ? readRecord(this.#path) : {}
   }
 

@@ -1,0 +1,50 @@
+/** Reads what clients need from the owner's routing, which a test from a neighbour does not cover. */
+import { isIPv6 } from "node:net"
+import { addressBytes } from "../../../protocol/configuration/address.ts"
+import { tryOr } from "../../../protocol/result.ts"
+import { loadNative } from "../../host/kernel/native.ts"
+import { readOptional } from "../../host/kernel/optional-files.ts"
+import { anywhere, nextHopTo } from "../../host/kernel/routes.ts"
+import type { Translation } from "../firewall/translations.ts"
+import { entrancesOn } from "./addresses.ts"
+import type { Place } from "./doors.ts"
+
+/** For one virtual IP on its owner. */
+export interface Routing {
+  readonly address: string
+  /** For replies from this address. Undefined if unknown, and for a link-local address. */
+  readonly hasDefaultRoute: boolean | undefined
+  /** The kernel forwards packets of this IP version. */
+  readonly forwards: boolean
+  /** Those that name this address, or lead from any address to this machine. */
+  readonly translations: readonly Translation[]
+}
+
+export async function routingAt(
+  { service, node }: Place,
+  translations: readonly Translation[],
+): Promise<readonly Routing[]> {
+  const { local, isVirtual } = entrancesOn(service, node)
+  if (!isVirtual) return []
+  const native = await loadNative()
+  return local.map((address) => ({
+    address,
+    hasDefaultRoute:
+      native.kind === "ok" && !address.includes("%")
+        ? tryOr(
+            () => nextHopTo(native.value, anywhere(address), addressBytes(address)) !== undefined,
+            undefined,
+          )
+        : undefined,
+    forwards: Number(readOptional(`/proc/sys/${forwardingSetting(address).replaceAll(".", "/")}`)) > 0,
+    translations: translations.filter(({ destination, toAddress }) =>
+      destination === undefined
+        ? [undefined, address, "127.0.0.1"].includes(toAddress)
+        : destination === address,
+    ),
+  }))
+}
+
+export function forwardingSetting(address: string): string {
+  return isIPv6(address) ? "net.ipv6.conf.all.forwarding" : "net.ipv4.ip_forward"
+}
