@@ -34,7 +34,7 @@ import { isPresentElsewhere } from "../ticket/in-sync-sites.ts"
 import { holderHeard } from "../ticket/reports/status.ts"
 import { holdsTicket, voteDuration } from "../ticket/votes.ts"
 import { hasVoters, sharedTickets } from "./end.ts"
-import { lockedOut } from "./locked-out.ts"
+import { lockedOut, strangerHeard } from "./locked-out.ts"
 import { anchorSilence } from "./lost-anchor.ts"
 import { obey } from "./notices.ts"
 
@@ -114,6 +114,12 @@ export function refusalOf(
     return refused(
       "still-here",
       `not off, but running with another ring key: ${namesOf(node, deaf)}. Copy the newest ring.key to all nodes`,
+    )
+  const stranger = strangerHeard(node, now)
+  if (stranger !== undefined)
+    return refused(
+      "still-here",
+      `${stranger}. If it was added while this node was away, continue there. Otherwise power it off`,
     )
   const { anchor = node.self.id } = node.forced?.force ?? {}
   // A node obeys one force, and the witness relays one.

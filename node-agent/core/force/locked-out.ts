@@ -1,8 +1,8 @@
 /**
- * Named nodes that run with another ring key, after a rotation has left one side out (SPEC FQ16).
+ * Nodes that run with another ring key, or were added while this one was away (SPEC FQ16, FQ17).
  *
  * They cannot read the notices of a force, so they never yield. Only the anchor can prevent the split brain,
- * by giving the force up. Their hellos cannot be authenticated, so they only ever take rights away.
+ * by giving the force up. Their hellos lead to no session, and only ever take rights away.
  */
 
 import { viewStanding } from "../../../protocol/configuration/votes.ts"
@@ -28,4 +28,14 @@ export function couldCompete({ config, self }: ServiceState, ids: readonly NodeI
       [self.site, ...rivals].includes(site) &&
       viewStanding(config, site, ids).kind !== "minority",
   )
+}
+
+/** Describes a node that is heard, but that the operator cannot name, because this configuration lacks it. */
+export function strangerHeard(
+  { links: { stranger }, peers }: ServiceState,
+  now: Instant,
+): string | undefined {
+  if (stranger === undefined || peers.has(stranger.id) || elapsed(stranger.at, now) >= heardWithin)
+    return undefined
+  return `a node with id ${stranger.id} is running, and is missing from this node's configuration`
 }

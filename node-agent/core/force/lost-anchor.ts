@@ -16,7 +16,7 @@ import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { elapsed, type Instant, instant, type NodeId } from "../../../protocol/units.ts"
 import type { SiteMessage } from "../link/site-messages.ts"
 import { awaitedForce } from "../quorum/force-rules.ts"
-import { learnMark } from "../quorum/high-water.ts"
+import { shareMark } from "../quorum/high-water.ts"
 import { hasQuorum } from "../quorum/rights.ts"
 import { enterGather } from "../ring/membership.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
@@ -24,7 +24,7 @@ import { storeOpenForce, updateHeld } from "../step/force-changes.ts"
 import { type Force, isSetSince, type PastForce } from "../step/force-state.ts"
 import type { InSyncSet } from "../step/replica.ts"
 import { persist } from "../step/step.ts"
-import { newestSet, siteOf } from "../ticket/in-sync-sites.ts"
+import { isPresentElsewhere, newestSet, siteOf } from "../ticket/in-sync-sites.ts"
 import { holdsTicket } from "../ticket/votes.ts"
 import { sendForceMessage } from "./overlap.ts"
 
@@ -103,8 +103,27 @@ export function answerAbstainer(step: ServiceStep, to: NodeId, force: Force): vo
   if (node.forced !== undefined) return
   const past = knownOutcome(node, force)
   if (past !== undefined) return sendOutcome(step, to, force, past)
+  doubtUnseenForce(step, force)
   if (hasSuperseded(node, force, to, now))
     sendForceMessage(step, to, { kind: "force-superseded", id: force.id })
+}
+
+/** The stored state lists this many forces that have caused a doubt. */
+const doubtedMax = 16
+
+/**
+ * A named node that knows a force only from others does not abstain, so it may help to promote a replica. But
+ * the lost anchor may have been promoted without telling anybody (SPEC FQ10.4).
+ */
+export function doubtUnseenForce(step: ServiceStep, { id, anchor, off }: Force): void {
+  const { node } = step
+  const { openForce, doubtedForces = [] } = node.durable.state
+  // An abstainer may keep asking, which must not cancel a loss that was accepted since.
+  if (!off.includes(node.self.id) || openForce?.id === id || doubtedForces.includes(id)) return
+  // The anchor is back, and brings its own marks.
+  if (node.view?.members.includes(anchor) || isPresentElsewhere(node, anchor)) return
+  doubtSets(step, anchor, () => true)
+  persist(step, { doubtedForces: [...doubtedForces, id].slice(-doubtedMax) })
 }
 
 /** Whether this node has, without the anchor, all the rights for which the abstainer withholds its vote. */
@@ -145,6 +164,6 @@ export function doubtSets(step: ServiceStep, anchor: NodeId, isAffected: (set: I
     if (set?.history === undefined || isDoubted(node, set) || !isAffected(set)) continue
     if (!service.nodes.some((id) => siteOf(node, id) === siteOf(node, anchor))) continue
     const mark = { ...set.floor, service: service.name, history: set.history + 1, nodes: [], time: node.wall }
-    learnMark(step, { ...mark, lostAnchor: anchor }, node.self.id)
+    shareMark(step, { ...mark, lostAnchor: anchor }, node.self.id)
   }
 }

@@ -41,12 +41,13 @@ import { holderHeard } from "../ticket/reports/status.ts"
 import { boundTo, updateTicket } from "../ticket/site-vote.ts"
 import { holdsTicket, isForeignTicket } from "../ticket/votes.ts"
 import { completeIfDue, dropForce, sharedTickets } from "./end.ts"
-import { couldCompete, lockedOut } from "./locked-out.ts"
+import { couldCompete, lockedOut, strangerHeard } from "./locked-out.ts"
 import {
   anchorSilence,
   anchorSilenceMax,
   answerAbstainer,
   doubtSets,
+  doubtUnseenForce,
   isSetOf,
   knownOutcome,
   type Notice,
@@ -100,6 +101,7 @@ export function tickForce(step: ServiceStep): void {
     forgetUptimeBefore(step, after(forced.since, uptimeFrom))
   if (!isForced(node) && anchorSilence(node, now) >= anchorSilenceMax) {
     log(step, "warn", "force-given-up", { force: force.id, reason: "its node is not heard" })
+    doubtUnseenForce(step, force)
     // No outcome is stored, so this node obeys again if the anchor was only cut off.
     return force.site === node.self.site ? beginUndo(step, persist(step, {}), "lapsed") : forgetHeld(node)
   }
@@ -117,14 +119,14 @@ export function tickForce(step: ServiceStep): void {
   for (const id of node.peers.keys()) sendNotice(step, id)
 }
 
-/** Why the anchor gives up its force: possible rivals do not learn of it (SPEC FQ15, FQ16). */
+/** Why the anchor gives up its force: possible rivals do not learn of it (SPEC FQ15, FQ16, FQ17). */
 function whyUntenable(node: ServiceState, forced: HeldForce, now: Instant): string | undefined {
   if (forced.force.anchor !== node.self.id) return undefined
   const names = (ids: readonly NodeId[]) => ids.map((id) => nameOf(node, id)).join(", ")
   if (forced.uninformed.length > 0 && elapsed(forced.since, now) >= anchorSilenceMax)
     return `not named as off, and not answering: ${names(forced.uninformed)}`
   const deaf = lockedOut(node, forced.force.off, now)
-  return couldCompete(node, deaf) ? `running with another ring key: ${names(deaf)}` : undefined
+  return couldCompete(node, deaf) ? `running with another ring key: ${names(deaf)}` : strangerHeard(node, now)
 }
 
 export function nextForceWork({ forced, durable }: ServiceState): Instant | undefined {

@@ -207,6 +207,8 @@ export interface Links {
   sizeRounds?: number
   /** This node's spare links that cannot carry the ring, as the host last reported. */
   unfit?: readonly UnfitLink[]
+  /** The latest authentic hello of a node that this configuration lacks (SPEC FQ17). */
+  stranger?: { readonly id: NodeId; readonly at: Instant }
   /** Pings that wait for their answers. */
   waiting: readonly Ping[]
   /** Questions of this node, at most one for each other node. */

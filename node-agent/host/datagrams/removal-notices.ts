@@ -44,12 +44,15 @@ export class RemovalNotices {
     const { node, cryptography, now, deliver } = this.#options
     const { sessions, config, configuration } = node
     const header = parseHeader(bytes, sessions.clusterTag)
-    // An edited file proves no removal. Only a version that a ring has ordered has a document.
-    if (header.kind === "error" || configuration.document === undefined) return undefined
+    if (header.kind === "error") return undefined
     const { sender, keyId } = header.value
     const hello = helloOfFormerNode({ ...sessions, cryptography }, header.value, bytes)
     const key = hello && this.#key(keyId, sender)
-    if (hello === undefined || key === undefined || !hasQuorum(node, now())) return undefined
+    if (hello === undefined || key === undefined) return undefined
+    // The caller may have been added while this node was away, which rules out a forced quorum (SPEC FQ17).
+    if (!node.peers.has(sender)) deliver({ kind: "datagram-received", link: "wan", bytes })
+    // An edited file proves no removal. Only a version that a ring has ordered has a document.
+    if (configuration.document === undefined || !hasQuorum(node, now())) return undefined
     const run = hello.nonce.join()
     const caller = this.#callers.get(run) ?? { since: now(), isReported: false }
     if (this.#callers.size >= callersMax) this.#callers.clear()

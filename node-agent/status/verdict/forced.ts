@@ -13,6 +13,7 @@ export function forceWarning({ node, services }: NodeStatus, off: readonly strin
     `If they start while they cannot reach ${node.name}, services may also run twice, until they reach it and yield.`,
     `To prevent that, repair the network to ${node.name} before you power them on, or keep their agents stopped until it works.`,
     `${node.name} may have missed orders and configuration changes. A service that was stopped while it was away starts again.`,
+    `Do not continue if ${node.name} was removed from the cluster meanwhile. Nodes that were added meanwhile must be powered off too.`,
     ...services
       .filter(({ replicas }) => replicas !== undefined)
       .map(

@@ -86,3 +86,20 @@ test.each([1, 3])(
     expect(ends).toMatchObject(count === 1 ? [{ kind: "exit", keepsServices: true }] : [])
   },
 )
+
+test("[FQ17] only an authentic hello of an unknown node reaches the core from a foreign address", () => {
+  const { sessions } = start(nodeId(1))
+  configurePeers(sessions, [nodeId(2)])
+  const node = { ...formed("1x2").core(1), sessions, view: undefined }
+  const events: unknown[] = []
+  const { cryptography } = sessions
+  const notices = new RemovalNotices({
+    node,
+    cryptography,
+    now: () => node.steppedAt,
+    deliver: (event) => events.push(event),
+  })
+  const bytes = helloFor(start(nodeId(3)).sessions, nodeId(1))
+  for (const each of [bytes.subarray(0, -1), bytes]) notices.answer(each, "192.0.2.3")
+  expect(events).toMatchObject([{ kind: "datagram-received", bytes }])
+})

@@ -1,7 +1,9 @@
 /** Courses of a forced quorum that each need one rule. The operator tells the truth in all of them. */
 
+import { helloFor } from "../../../node-agent/core/link/session.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
+import { install, cluster as siteOfSize } from "../../support/configurations.ts"
 import { selfLease } from "../../support/layouts.ts"
 import { ledger } from "../replicas/setup.ts"
 import { ForcedCluster } from "./troubles.ts"
@@ -67,6 +69,28 @@ const busyNorth = {
     service("shop", { ...selfLease, ticket: "north", nodes: ["n1"] }),
     service(ledger, { ...selfLease, ticket: "main" }),
   ],
+}
+
+/** The last node is promoted unnoticed, and dies. After `seconds`, the named nodes return to a survivor. */
+function promotedUnnoticed(sizes: readonly number[], off: readonly number[], seconds: number): ForcedCluster {
+  const cluster = new ForcedCluster(sizes, "database")
+  const { world } = cluster
+  const anchor = cluster.ids.length
+  forced(cluster, anchor, ...off).isolate(anchor)
+  cluster.run(3)
+  promoted(cluster, anchor).world.powerOff(anchor)
+  cluster.run(seconds)
+  world.witnessUp = true
+  world.start(...off)
+  cluster.run(40)
+  // The others cannot know the forced epochs (SPEC FQ11.2).
+  world.tolerate((rule, what) => ["I3", "I7"].includes(rule) || what.startsWith("set "))
+  promoted(cluster, 1).world.powerOff(1)
+  need(
+    world.runUntil(() => cluster.owners.some((id) => id !== 1), 60_000),
+    "the doubt has outlasted the accepted loss",
+  )
+  return cluster
 }
 
 export const courses = {
@@ -216,7 +240,6 @@ export const courses = {
     promoted(cluster, 5).lose(5)
     const { world } = cluster
     world.heal()
-    world.start(1, 2)
     cluster.run(10)
     world.start(5)
     need(
@@ -224,6 +247,7 @@ export const courses = {
       "n4 still abstains",
     )
     world.powerOff(5)
+    world.start(1, 2)
     cluster.run(40)
     need(cluster.owners.length === 0, "promoted without accept-loss")
     need(cluster.status(4).services[0]?.forked_on === "n5", "the status does not name n5")
@@ -316,6 +340,38 @@ export const courses = {
     forced(cluster, 4, 1, 2, 3).world.start(1, 2, 3)
     cluster.run(40)
     return promoted(cluster, 4)
+  },
+  "[FQ10] a majority that hears of a lost anchor doubts its sets": () =>
+    promotedUnnoticed([5], [1, 2, 3], 20),
+  "[FQ10] another site that hears of a lost anchor doubts its sets": () =>
+    promotedUnnoticed([2, 2], [1, 2], 20),
+  "[FQ10] another site that has obeyed a lost anchor doubts its sets": () =>
+    promotedUnnoticed([2, 2], [1, 2], 0),
+  "[FQ10] a repeated force prefers the primary of the first"() {
+    const cluster = new ForcedCluster([4], "database")
+    cluster.lose(4)
+    cluster.lose(1, 2, 3)
+    cluster.world.start(4)
+    promoted(forced(cluster, 4, 1, 2, 3), 4).reboot(4)
+    cluster.world.start(1)
+    need(!forced(cluster, 4, 2, 3).acceptLoss(1), "the node without the forced writes is accepted")
+    return promoted(cluster, 4)
+  },
+  "[FQ17] no force stands beside a node that the anchor does not know"() {
+    const cluster = forced(new ForcedCluster([3]), 3, 1, 2)
+    install(cluster.world, siteOfSize(4, 2), 4)
+    cluster.world.start(4)
+    // The simulated network drops a stranger's hello. On a machine, `RemovalNotices` passes it on.
+    for (let second = 0; second < 15; second++) {
+      cluster.run(1)
+      const bytes = helloFor(cluster.world.core(4).sessions, nodeId(3))
+      cluster.world.event(nodeId(3), { kind: "datagram-received", link: "wan", bytes })
+    }
+    need(cluster.owners.length === 0, "the force did not lapse")
+    need(cluster.force(3, 1, 2)?.message.includes("id 4 is running"), "not refused")
+    cluster.world.powerOff(4)
+    need(forced(cluster, 3, 1, 2).runsWithin(5), "still refused")
+    return cluster
   },
 } satisfies Record<string, () => ForcedCluster>
 

@@ -129,6 +129,11 @@ export const forceMutations: readonly Mutation[] = [
     "[FQ10] an anchor that returns only for a moment leaves the sets in doubt",
     ["force/notices.ts", "written.includes(set.service)", "false"],
   ),
+  missedIn("force-hearsay-ignored", "[FQ10] a majority that hears of a lost anchor doubts its sets", [
+    "force/lost-anchor.ts",
+    "anchor, () => true",
+    "anchor, () => false",
+  ]),
   missedIn("force-outlives-its-end", "[FQ9] an anchor that has stored the end is not forced again", [
     "recovery/forced.ts",
     'outcome === "completed"',
@@ -158,6 +163,11 @@ export const forceMutations: readonly Mutation[] = [
     "recovery/forced.ts",
     "forced.uninformed.length > 0",
     "false",
+  ]),
+  missedIn("force-beside-stranger", "[FQ17] no force stands beside a node that the anchor does not know", [
+    "force/notices.ts",
+    "strangerHeard(node, now)",
+    "undefined",
   ]),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",

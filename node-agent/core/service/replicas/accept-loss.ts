@@ -16,6 +16,7 @@
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
+import type { NodeId } from "../../../../protocol/units.ts"
 import { keepsInSyncSets, scopesSets, sharesMarks } from "../../../../protocol/version.ts"
 import { ringVersion } from "../../ring/token.ts"
 import { type Refusal, refused } from "../../step/effects.ts"
@@ -26,6 +27,7 @@ import { isWithoutTicket, newestSet, siteOf, sitesReporting } from "../../ticket
 import type { Reason } from "../coordinator/reasons.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { dataComparedOn, positionOf } from "./candidates.ts"
+import { highestMark } from "./marks.ts"
 import { isEmpty } from "./set-scope.ts"
 import { currentAssignment, noSet } from "./sets.ts"
 
@@ -64,7 +66,7 @@ export function lossNow(
     )
   const { view } = node
   const name = nameOf(node, command.node)
-  const inSync = newestSet(node, service)?.nodes ?? []
+  const inSync = lastInSync(node, service)
   const inSyncMember = inSync.find((id) => view?.members.includes(id))
   // Under a quorum that an operator has forced, even an in-sync node may need this command, because absent
   // nodes may know a newer set (SPEC FQ10). The operator may then mean to lose nothing, so a node outside the
@@ -105,6 +107,14 @@ export function lossNow(
     ...(isFinal && { ifComplete }),
     set: newestSet(node, service)?.number ?? noSet,
   }
+}
+
+/** The nodes last known to be in sync. A set that was undone with its force has left only a mark. */
+function lastInSync(node: ServiceState, service: ServiceConfig): readonly NodeId[] {
+  const { nodes = [], history } = newestSet(node, service) ?? {}
+  const mark = highestMark(node, service)
+  const isLater = mark !== undefined && mark.history > (history ?? mark.history)
+  return isLater && mark.lostAnchor === undefined ? mark.nodes : nodes
 }
 
 /** Why the service does not run at this site. */
