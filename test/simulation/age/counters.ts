@@ -305,6 +305,7 @@ export const counters: readonly Counter[] = [
     name: "keys, generators and round trips",
     paths: [
       "**.samples.*",
+      "**.links.*.jitter",
       "**.basis.{left,right}",
       "node.{random.state,startId}",
       "arbiter.lastDocuments.*.start",
