@@ -79,9 +79,10 @@ export function decidesAlone({ view }: QuorumState): boolean {
 }
 
 /** The force for which this node abstains: it has obeyed it, and has lost its anchor (SPEC FQ14). */
-export function awaitedForce({ durable, forced, peers }: QuorumState): Force | undefined {
+export function awaitedForce({ durable, forced, config, self }: QuorumState): Force | undefined {
   const { openForce } = durable.state
-  return openForce && openForce.id !== forced?.force.id && peers.has(openForce.anchor) ? openForce : undefined
+  if (!openForce || openForce.id === forced?.force.id || openForce.anchor === self.id) return undefined
+  return config.nodes.some(({ id }) => id === openForce.anchor) ? openForce : undefined
 }
 
 /** Whether this node leaves the ticket to another site, whose quorum is or may be forced (SPEC FQ5, FQ14). */
