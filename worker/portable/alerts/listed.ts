@@ -1,6 +1,6 @@
 /** Opens the incidents that listed problems lack, and ties each incident to its list (SPEC A23). Pure. */
 
-import type { WallTime } from "../../../protocol/units.ts"
+import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import type { Evidence, ListedProblem } from "./evidence.ts"
 import { type Incident, type Incidents, isMomentary, type KindRule, type PlacedEvent } from "./incident.ts"
 import type { IncidentContext } from "./incidents.ts"
@@ -33,11 +33,25 @@ export function withListings(
   let next = incidents
   for (const [symptom, was] of incidents) {
     let is = listed(was, problems.open.get(symptom))
+    if (rules[is.kind]?.forMs === undefined && is !== was && was.listedBy === undefined)
+      is = withTimeServed(is, problems.open.get(symptom))
     if (is.phase !== "resolved" && !is.isOutage && problems.outages.includes(symptom))
       is = asOutage(is, rules[is.kind])
     if (is !== was) next = new Map(next).set(symptom, is)
   }
   return next
+}
+
+/** Leaves time for the incident that explains this one. */
+const pendingMinMs = 10_000
+
+/** If the event was lost, the time that the problem has already lasted counts towards the kind's `for`. */
+function withTimeServed(incident: Incident, problem: ListedProblem | undefined): Incident {
+  const { phase, dueAt, beginnings, since, reported } = incident
+  if (phase !== "pending" || dueAt === undefined || problem === undefined || reported) return incident
+  const began = beginnings.at(-1) ?? since
+  const served = Math.max(began - problem.event.at, 0)
+  return { ...incident, dueAt: wallTime(Math.min(dueAt, Math.max(dueAt - served, began + pendingMinMs))) }
 }
 
 /** What has interrupted a service need not last to become an incident, unless the operator's rule says so. */
