@@ -41,6 +41,7 @@ import { versionWith } from "../link/session.ts"
 import { awaitedForce, coldWait, isForced, yieldsTicket } from "../quorum/force-rules.ts"
 import { hasQuorum } from "../quorum/rights.ts"
 import { enterGather } from "../ring/membership.ts"
+import { setPeer } from "../ring/peers.ts"
 import { giveUp, isFollowed } from "../service/activations.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
 import { forgetHeld, forgetUptimeBefore, hold, noteActing, updateHeld } from "../step/force-changes.ts"
@@ -297,6 +298,9 @@ export function obey(step: ServiceStep, force: Force, since: Instant): void {
   const isReplaced = replaced === undefined ? lost !== force.anchor : replaced.id !== force.id
   if (lost !== undefined && isReplaced) doubtSets(step, { anchor: lost, at: (replaced ?? force).at })
   hold(step, force, since)
+  // The notice may have come through another node, whose join names this one. The anchor's ring then waits
+  // for this node, so a session with the anchor is due at once.
+  if (step.node.peers.has(force.anchor)) setPeer(step.node, force.anchor, { nextHello: step.now })
   // `hold` has made this the force that the node obeys, so `yieldsTicket` is now true for the tickets that a
   // forced other site may hold. The votes that this site has collected for them may outlast the force, and
   // must not count again after it. `givenUp` makes all votes up to that epoch void.

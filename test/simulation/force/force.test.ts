@@ -234,3 +234,8 @@ test.each(namedEmergencies)("seed $seed: $why", ({ seed }) => {
 test("[FQ8] a forced member restarts before it forms a ring with the restarted anchor", () => {
   expect(playEmergency({ ...drawEmergency(1798701628), isAged: true })).toBeUndefined()
 })
+
+test("[FQ5] a node that learns of the force through another greets the anchor at once", () => {
+  const emergency = { seed: 1798701652, shape: "three nodes", reach: "witness", isAged: true } as const
+  expect(playEmergency(emergency)).toBeUndefined()
+})
