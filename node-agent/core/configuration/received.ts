@@ -19,7 +19,7 @@ import { report } from "../step/notices.ts"
 import { log } from "../step/step.ts"
 import { mayHaveLeftWitness } from "./lost-witness.ts"
 import { needsOwnRing, orderHere, standingBy } from "./other-sites.ts"
-import { awaitsStop } from "./preconditions.ts"
+import { awaitsStop, wouldForgetOwner } from "./preconditions.ts"
 import { portionPause } from "./sending.ts"
 import { collectSent, takeUp } from "./spread.ts"
 import type { ChangeStep } from "./state.ts"
@@ -39,6 +39,7 @@ function takeUpReceived(step: ChangeStep, document: string, sameSite: boolean): 
   const { node } = step
   const config = node.readConfiguration(document)
   if (config === undefined) return log(step, "error", "configuration-unreadable", { chars: document.length })
+  if (wouldForgetOwner(node, config)) return
   if (sameSite) return takeUp(step, config, document)
   if (!needsOwnRing(node, config)) return relayAndTakeUp(step, config, document)
   if (config.version > node.config.version) return orderHere(step, config, document)
@@ -62,6 +63,7 @@ export function onRegistered(step: ChangeStep, registered: RegisteredConfigurati
   const config =
     version > node.config.version && document !== undefined ? node.readConfiguration(document) : undefined
   if (config?.version !== version || config.checksum !== checksum || document === undefined) return
+  if (wouldForgetOwner(node, config)) return
   // The other members have the proposal too.
   if (registered.document === undefined) takeUp(step, config, document)
   else relayAndTakeUp(step, config, document)

@@ -70,6 +70,36 @@ function isForcedSoon(cluster: ForcedCluster, anchor: number, ...off: readonly n
 }
 
 export const missedChangeCourses = {
+  "[FQ20] a newer configuration waits until a lost owner is fenced"() {
+    const cluster = new ForcedCluster([5], "operator")
+    const { world, file } = cluster
+    world.powerOff(4, 5)
+    cluster.run(20)
+    for (const id of [4, 5]) cluster.give(1, { kind: "fence-confirm", node: nodeId(id) })
+    cluster.give(1, { kind: "service-stop", service: ledger })
+    cluster.run(5)
+    const narrowed = service(ledger, { proof: "operator", nodes: ["n1", "n2", "n3"] })
+    need(change(world, 1, { ...file, version: 2, service: [narrowed] }).startsWith("done"), "not changed")
+    cluster.give(1, { kind: "service-start", service: ledger })
+    cluster.run(10)
+    cluster.lose(1, 2, 3)
+    world.start(4, 5)
+    forced(cluster, 5, 1, 2, 3).give(5, { kind: "service-move", service: ledger, to: nodeId(4) })
+    cluster.run(10)
+    world.kill(4)
+    cluster.run(10)
+    world.witnessUp = true
+    world.start(1, 2, 3)
+    cluster.run(40)
+    need(cluster.status(5).services[0]?.state === "blocked", "the anchor does not wait for the fencing of n4")
+    world.powerOff(4)
+    cluster.give(5, { kind: "fence-confirm", node: nodeId(4) })
+    need(
+      world.runUntil(() => cluster.owners.some((id) => id <= 3), 60_000),
+      "the newer configuration does not prevail",
+    )
+    return cluster
+  },
   "[FQ5] a site with another configuration yields its own tickets too"() {
     const cluster = movedToNorth()
     const { world } = cluster

@@ -279,6 +279,11 @@ export const forceMutations: readonly Mutation[] = [
     "[RS17] a consent from before the force does not give up the force's writes",
     ["ticket/set-reports.ts", "?.highest.history ?? 0) > history", "?.highest.history ?? 0) < 0"],
   ),
+  missedIn("force-forgets-owner", "[FQ20] a newer configuration waits until a lost owner is fenced", [
+    "configuration/preconditions.ts",
+    "if (view === undefined || !isForced(node)) return false",
+    "if (view === undefined || node.self.id > 0) return false",
+  ]),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",
     "couldCompete(node, deaf)",
