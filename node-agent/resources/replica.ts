@@ -87,10 +87,20 @@ export interface Operations {
   restart(right: Right | undefined, signal: AbortSignal): Promise<void>
   /** Promotes a primary that was restarted, in the same activation and with the same nodes to wait for. */
   reopen(right: Right, signal: AbortSignal): Promise<void>
+  /** Only for a kind whose primary restarts by itself, as a replica, when one of its processes crashes. */
+  readonly crash?: CrashRecovery | undefined
   /** Replaces the data with a full copy of the primary's, even if the instance does not start. */
   reinit(primary: Peer, how: Reinit, signal: AbortSignal): Promise<void>
   /** Stops the instance, so that it takes writes when it is started by hand. Returns advice on that start. */
   release(signal: AbortSignal): Promise<string>
+}
+
+/** SPEC RS32.1. */
+export interface CrashRecovery {
+  /** Whether such a restart is the reason why the last check found a replica. */
+  isRecovering(): boolean
+  /** Succeeds once `reopen` may be called. Fails if the recovery hangs, or if the crashes do not end. */
+  recover(signal: AbortSignal): Promise<void>
 }
 
 /** Whether the old data stays until the copy is complete (SPEC I10), or an operator has given it up. */

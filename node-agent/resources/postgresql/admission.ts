@@ -4,7 +4,7 @@
  */
 import { createHash, createHmac, pbkdf2Sync } from "node:crypto"
 import { isIPv6 } from "node:net"
-import { literal } from "./session.ts"
+import { literal, transaction } from "./session.ts"
 
 /** The replication role. One of its settings stores the epoch of the last activation. */
 export const role = "quorumbeat"
@@ -72,43 +72,18 @@ export function verifierOf(password: string, salt: Buffer): string {
   return `SCRAM-SHA-256$${rounds}:${salt.toString("base64")}$${storedKey}:${serverKey}`
 }
 
-/** The functions that `pg_rewind` calls on the source server. */
-const functions = [
-  "pg_ls_dir(text, boolean, boolean)",
-  "pg_stat_file(text, boolean)",
-  "pg_read_binary_file(text)",
-  "pg_read_binary_file(text, bigint, bigint, boolean)",
-]
-
-/**
- * One transaction that creates the role if it is missing and writes the epoch into the database. The epoch
- * then shows how recent each standby's data is.
- */
-export function epochStatement(epoch: string, timeline: number, verifier: string): string {
-  return `DO $quorumbeat$ BEGIN
-    IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '${role}') THEN CREATE ROLE ${role}; END IF;
-    ALTER ROLE ${role} LOGIN REPLICATION PASSWORD ${literal(verifier)};
-    IF NOT EXISTS (SELECT FROM pg_database, aclexplode(datacl) WHERE datname = 'postgres'
-      AND grantee = to_regrole('${role}')) THEN GRANT CONNECT ON DATABASE postgres TO ${role}; END IF;
-    ${functions.map((each) => `GRANT EXECUTE ON FUNCTION pg_catalog.${each} TO ${role};`).join("\n    ")}
-    IF EXISTS (SELECT FROM pg_roles WHERE rolname = 'pg_checkpoint') THEN GRANT pg_checkpoint TO ${role}; END IF;
-    ALTER ROLE ${role} SET quorumbeat.epoch = ${literal(epoch)};
-    ALTER ROLE ${role} SET quorumbeat.timeline = ${literal(`${epoch}/${timeline}`)};
-  END $quorumbeat$`
+/** The settings of the role that say which activation wrote the data last, and on which timeline. */
+export function epochSettings(epoch: string, timeline: number): Readonly<Record<string, string>> {
+  return { "quorumbeat.epoch": epoch, "quorumbeat.timeline": `${epoch}/${timeline}` }
 }
 
 /**
- * Changes the role's password, unless the first promotion has yet to create the role. Commits locally,
- * because a standby may need the new password to connect.
+ * Writes the epoch into the database, where it shows how recent each standby's data is. A change of a role
+ * fires no trigger, so this runs no code of a user.
  */
-export function passwordStatement(verifier: string): string {
-  return `DO $quorumbeat$ BEGIN
-    PERFORM set_config('synchronous_commit', 'local', true);
-    PERFORM set_config('lock_timeout', '200ms', true);
-    IF EXISTS (SELECT FROM pg_roles WHERE rolname = '${role}') THEN
-      ALTER ROLE ${role} PASSWORD ${literal(verifier)};
-    END IF;
-  END $quorumbeat$`
+export function epochStatement(epoch: string, timeline: number): string {
+  const settings = Object.entries(epochSettings(epoch, timeline))
+  return transaction(settings.map(([name, value]) => `ALTER ROLE ${role} SET ${name} = ${literal(value)}`))
 }
 
 /** Reads the epoch from the database. Returns no row if no cluster has ever written one. */
@@ -118,6 +93,6 @@ export const epochQuery = settingQuery("epoch")
 export const openedQuery = settingQuery("timeline")
 
 function settingQuery(name: string): string {
-  return `SELECT split_part(each, '=', 2) FROM pg_roles, unnest(rolconfig) each
-  WHERE rolname = '${role}' AND each LIKE 'quorumbeat.${name}=%'`
+  return `SELECT split_part(each, '=', 2) FROM pg_db_role_setting, unnest(setconfig) each
+  WHERE setrole = to_regrole('${role}') AND setdatabase = 0 AND each LIKE 'quorumbeat.${name}=%'`
 }

@@ -17,7 +17,6 @@ import { settingsInFiles } from "./adoption/server-settings.ts"
 import { keepListenAddresses, prepareStart } from "./adoption/start-settings.ts"
 import {
   type AgentSettings,
-  connectionString,
   hasOverrides,
   isManaged,
   isSetInFile,
@@ -28,6 +27,7 @@ import {
 import { provideFile } from "./data/beside.ts"
 import type { PostgresqlResource } from "./description.ts"
 import { type Installation, installationOf, notInstalled } from "./installation.ts"
+import { LocalLogin, type Purpose, remoteSession } from "./login.ts"
 import { ConfiguredSettings } from "./operations/configured.ts"
 import { asOwner, editOwned, type Owner, ownerOf, readOwned, removeOwned } from "./owner.ts"
 import { CommitGuard } from "./primary/commit-guard.ts"
@@ -40,7 +40,7 @@ import {
   signalServer,
   spawnServer,
 } from "./server.ts"
-import { NotAccepting, Refused, type Rows, Session, sessionSettings } from "./session.ts"
+import { Lost, NotAccepting, Refused, type Rows, type Session } from "./session.ts"
 import type { Needs, Settings } from "./settings.ts"
 import { readControlFile } from "./standby/control-file.ts"
 import { dropMisleadingHistories, Launcher } from "./standby/launch.ts"
@@ -94,6 +94,9 @@ export const withOutput = [
 /** The exit status of `pg_isready` for a server that cannot accept connections now (SQLSTATE 57P03). */
 const rejectingStatus = 1
 
+/** Time in ms after which the shared session leaves `template1`. `CREATE DATABASE` waits 5 s for that. */
+const templateTimeMax = 2_000
+
 /** Makes PostgreSQL start as a standby. */
 const standbySignal = "standby.signal"
 
@@ -110,7 +113,8 @@ export class Instance {
   /** Killed processes may be left, also by an earlier control process. Saves scanning all processes. */
   #mayHang = true
   #owner: Owner | undefined
-  #session: Session | undefined
+  #shared: LocalLogin | undefined
+  #verifier: { readonly password: string; readonly text: string } | undefined
   readonly #launcher: Launcher = new Launcher(this)
 
   constructor(options: InstanceOptions) {
@@ -357,14 +361,34 @@ export class Instance {
     signalServer(this.data, "SIGHUP")
   }
 
-  /** Rejects with `NotAccepting` while the server is in recovery and lets no client in. */
+  /**
+   * Rejects with `NotAccepting` while the server is in recovery and lets no client in. The statement must be
+   * harmless to repeat, because an administrator may end the session at any time.
+   */
   async query(statement: string): Promise<Rows> {
-    if (this.#session?.isOpen !== true) this.#session = this.connect()
     try {
-      return await this.#session.query(statement)
+      return await this.#sharedSession.query(statement).catch((cause) => {
+        if (!(cause instanceof Lost)) throw cause
+        return this.#sharedSession.query(statement)
+      })
     } catch (cause) {
       throw !(cause instanceof Refused) && (await this.#isRejecting()) ? new NotAccepting() : cause
     }
+  }
+
+  get #sharedSession(): Session {
+    if (this.#shared?.session.isIdle && this.#shared.timeInTemplate > templateTimeMax) this.close()
+    if (this.#shared?.session.isOpen !== true) this.#shared = new LocalLogin(this, "shared")
+    return this.#shared.session
+  }
+
+  /** Throws unless a new login works. The shared session then gives back the place of a WAL sender. */
+  async tryLogin(): Promise<void> {
+    // A session in `template1` is new itself.
+    if (this.#shared?.timeInTemplate) return
+    const login = new LocalLogin(this, "own")
+    await login.session.query("SELECT 1").finally(() => login.session.close())
+    if (!login.isSender && this.#shared?.isSender && this.#shared.session.isIdle) this.close()
   }
 
   /** After the crash of a backend `postmaster.pid` still says "ready", and psql shows no SQLSTATE. */
@@ -377,31 +401,14 @@ export class Instance {
     return answer?.status === rejectingStatus
   }
 
-  /** Opens a connection for a statement that may block. `replication` enables replication commands. */
-  connect(replication = "false"): Session {
-    const server = runningServer(this.data)
-    if (server === undefined) throw new Error("the server is not running")
-    if (server.status === "stopping") throw new NotAccepting("the server is shutting down")
-    if (server.status === "standby") throw new Error("the server accepts no connections: hot_standby is off")
-    if (server.status !== "ready") throw new NotAccepting()
-    const { socketDirectory: host, port } = server
-    return new Session({
-      program: this.command("psql"),
-      target: connectionString({ host, port: String(port), dbname: "postgres", replication }),
-      // Only a superuser may set the language.
-      settings: { ...sessionSettings(this.installation.version), lc_messages: "C" },
-    })
+  /** Opens a connection for a statement that may block. */
+  connect(purpose: Purpose = "own"): Session {
+    return new LocalLogin(this, purpose).session
   }
 
   /** A connection to the server of another node. */
   connectTo(source: Source): Session {
-    const { password, ...target } = source
-    return new Session({
-      program: this.command("psql"),
-      target: connectionString({ ...target, dbname: "postgres", replication: "database" }),
-      password,
-      settings: sessionSettings(this.installation.version),
-    })
+    return remoteSession(this, source)
   }
 
   /** Finds the password that the other node's server accepts, if there are several candidates. */
@@ -429,8 +436,11 @@ export class Instance {
   }
 
   get verifier(): string {
-    // The salt is fixed, so writing the verifier again, on any node, changes nothing.
-    return verifierOf(this.password, Buffer.from(role.padEnd(16, "-")))
+    const { password } = this
+    // The salt is fixed, so every node computes the same verifier and can compare it with the stored one.
+    if (this.#verifier?.password !== password)
+      this.#verifier = { password, text: verifierOf(password, Buffer.from(role.padEnd(16, "-"))) }
+    return this.#verifier.text
   }
 
   async epoch(): Promise<string> {
@@ -439,7 +449,7 @@ export class Instance {
   }
 
   close(): void {
-    this.#session?.close()
-    this.#session = undefined
+    this.#shared?.session.close()
+    this.#shared = undefined
   }
 }

@@ -25,6 +25,7 @@ import type { PostgresqlResource } from "./description.ts"
 import { installationOf, notInstalled } from "./installation.ts"
 import { Instance } from "./instance.ts"
 import { PostgresqlOperations } from "./operations/operations.ts"
+import { Crashes } from "./primary/crashes.ts"
 import { markableOf } from "./primary/markable.ts"
 import { isReplica, promote } from "./primary/promotion.ts"
 import { shutDownCleanly } from "./primary/shutdown.ts"
@@ -83,11 +84,19 @@ export class PostgresqlReplica implements ReplicaResource {
     this.#work = new Work(context, this.#instance.notes)
     this.#rejoining = new Rejoining(this.#instance, this.#work, context.service)
     this.#timeLimit = config.monitorTimeout
+    const crashes = new Crashes(this.#instance)
     this.operations = new PostgresqlOperations({
       instance: this.#instance,
       work: this.#work,
       context,
       verbs: this,
+      crash: {
+        isRecovering: () => crashes.isRecovering(this.#check.promoted),
+        recover: (signal) => {
+          this.#consumers.close()
+          return crashes.recover(signal)
+        },
+      },
       reinit: (primary, how, signal) =>
         this.#replace(signal, () => this.#rejoining.reinit(primary, how, signal)),
     })

@@ -1,13 +1,16 @@
 /** Determines a server's current role, and whether the server is fit to keep it. */
 import { setTimeout as sleep } from "node:timers/promises"
-import { elapsed } from "../../../protocol/units.ts"
+import { type AdjustedInstant, elapsed } from "../../../protocol/units.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import type { Peer, RoleFinding } from "../replica.ts"
+import { blockedLogin, hindranceOf, noteOnCatalogs } from "./adoption/hindrances.ts"
 import type { Instance } from "./instance.ts"
 import { DiskWatch } from "./primary/disk-watch.ts"
 import { Durability } from "./primary/durability.ts"
 import { isReplica, problemsOf } from "./primary/promotion.ts"
-import { NotAccepting, Refused } from "./session.ts"
+import { checkSubscriptions } from "./primary/subscriptions.ts"
+import { NoLogin, NotAccepting, Refused } from "./session.ts"
+import { readControlFile } from "./standby/control-file.ts"
 import { follow, usesCurrentPassword } from "./standby/following.ts"
 import { foreignTimeline } from "./standby/position.ts"
 import { ReplayWatch, replayOf } from "./standby/replay.ts"
@@ -21,7 +24,14 @@ const attemptInterval = 200
 /** Time in ms without a connection to the primary before a standby checks whether it can still follow. */
 const silenceMax = 20_000
 
+/** Time in ms for which users may keep the checks from running before the status shows it. */
+const hindranceGrace = 3_000
+
 const cutOff = "the primary no longer has the WAL that this standby needs"
+const notOpened: RoleFinding = {
+  kind: "failed",
+  reason: "it is a primary that the cluster has not opened, so its commits wait",
+}
 
 export class RoleCheck {
   readonly #instance: Instance
@@ -32,8 +42,10 @@ export class RoleCheck {
   /** The standby that has to be restarted. The finding lasts, because the keeper checks twice. */
   #failed: { readonly pid: number | undefined; readonly reason: string } | undefined
   readonly #durability: Durability
-  /** When a new connection last succeeded. */
+  /** When a new connection was last tried without a sign of a failure. */
   #clientAt = monotonicNow()
+  /** Since when no check has been complete, because of what users do. */
+  #hinderedAt: AdjustedInstant | undefined
   /** PID of the server whose settings have passed the check. */
   #fit: number | undefined
   /** The primary that the standby streams from, and when it was last seen streaming. */
@@ -53,21 +65,59 @@ export class RoleCheck {
 
   /** A promotion may begin during the check. */
   async find(isPromoting: () => boolean): Promise<RoleFinding> {
-    const role = await roleOf(this.#instance)
-    if (role === "recovering") return await this.#findClosed()
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        const found = await this.#findOpen(isPromoting)
+        this.#hinderedAt = undefined
+        this.#instance.notes.set("checks", undefined)
+        return found
+      } catch (cause) {
+        // After the crash of a backend the server refuses connections for a while, and then is a standby.
+        if (cause instanceof NotAccepting) return await this.#findClosed()
+        const hindrance = await hindranceOf(this.#instance, cause)
+        if (hindrance !== undefined) return this.#findHindered(hindrance, isPromoting)
+        const isSilent = cause instanceof NoLogin && cause.failure === "unanswered"
+        if (cause instanceof Refused || isSilent || attempt === attemptsMax) throw cause
+        await sleep(attemptInterval)
+      }
+    }
+  }
+
+  /** The server has answered, so it is neither dead nor hung. Its files show its role (SPEC PG29). */
+  #findHindered(hindrance: string, isPromoting: () => boolean): RoleFinding {
+    const isPrimary = readControlFile(this.#instance.data).state === "production"
+    this.#hinderedAt ??= monotonicNow()
+    const text = `the agent cannot check the server: ${hindrance}`
+    if (elapsed(this.#hinderedAt, monotonicNow()) >= hindranceGrace)
+      this.#instance.notes.set("checks", { effect: isPrimary ? "fault" : "slow-failover", text })
+    if (!isPrimary) return { kind: "replica" }
+    if (!isPromoting() && this.#closeIfForeign()) return { kind: "failed", reason: foreignTimeline }
+    return this.#instance.settings().phase === "replica" ? notOpened : { kind: "primary" }
+  }
+
+  async #findOpen(isPromoting: () => boolean): Promise<RoleFinding> {
+    const role = (await isReplica(this.#instance)) ? "replica" : "primary"
     if (role === "primary") this.replay.clear()
     if (role === "primary" && !isPromoting() && this.#closeIfForeign())
       return { kind: "failed", reason: foreignTimeline }
     // Also on a standby, because the other nodes connect as soon as it is chosen for promotion.
     await this.#instance.housekeeping.admitNodes()
-    if (role === "replica") this.#instance.housekeeping.forgetPassword()
+    if (role === "replica") this.#instance.housekeeping.forgetRole()
     const awaited = await this.#durability.check(role)
     if (role === "replica") this.#instance.guard.checkStandby()
     else if (!isPromoting()) this.#instance.guard.checkPrimary(awaited)
     const deaf = await this.#instance.housekeeping.checkListening(role)
     if (deaf !== undefined && role === "replica") return this.#standbyFinding(deaf)
     const isHolding = (): boolean => isPromoting() || this.#instance.guard.isWaiting
-    return role === "replica" ? await this.#findReplica() : await this.#findPrimary(isHolding)
+    const found = role === "replica" ? await this.#findReplica() : await this.#findPrimary(isHolding)
+    if (found.kind === "failed") return found
+    // A promotion writes the role itself.
+    if (role === "primary" && !isPromoting()) await this.#instance.housekeeping.keepRole()
+    this.#instance.notes.set("catalogs", await noteOnCatalogs(this.#instance, role))
+    await this.#checkNewConnection(role)
+    // This comes last, because `DROP SUBSCRIPTION` locks the catalog while it waits for the publisher.
+    await checkSubscriptions(this.#instance, role)
+    return found
   }
 
   /**
@@ -88,17 +138,11 @@ export class RoleCheck {
 
   async #findPrimary(isHolding: () => boolean): Promise<RoleFinding> {
     const { phase } = this.#instance.settings()
-    if (phase === "replica")
-      return {
-        kind: "failed",
-        reason: "it is a primary that the cluster has not opened, so its commits wait",
-      }
+    if (phase === "replica") return notOpened
     const hang = await this.#disk.check(this.#instance)
     if (hang !== undefined) return { kind: "failed", reason: hang }
     // A killed control process left the server in this phase.
     if (phase === "held" && !isHolding()) this.#instance.change({ phase: "open" })
-    await this.#instance.housekeeping.setPassword()
-    await this.#checkNewConnection()
     return { kind: "primary" }
   }
 
@@ -109,10 +153,23 @@ export class RoleCheck {
     await follow(this.#instance, this.#followed, AbortSignal.timeout(silenceMax)).catch(() => undefined)
   }
 
-  /** The agent's own connection may work while no other is accepted. */
-  async #checkNewConnection(): Promise<void> {
+  /**
+   * The agent's own connection may work while no other is accepted. A change of the in-sync set and a
+   * promotion each need a new one. Throws unless it works, or users keep the agent out.
+   */
+  async #checkNewConnection(role: "primary" | "replica"): Promise<void> {
+    const instance = this.#instance
     if (elapsed(this.#clientAt, monotonicNow()) < clientInterval) return
-    await this.#instance.housekeeping.checkNewConnection()
+    try {
+      await instance.tryLogin()
+      instance.notes.set("login", undefined)
+    } catch (cause) {
+      const reason = (await hindranceOf(instance, cause)) ?? (await blockedLogin(instance))
+      if (reason === undefined) throw cause
+      const work = role === "primary" ? "change the in-sync set" : "promote this server"
+      const text = `the agent cannot ${work}, because it gets no new connection: ${reason}`
+      instance.notes.set("login", { effect: role === "primary" ? "fault" : "no-failover", text })
+    }
     this.#clientAt = monotonicNow()
   }
 
@@ -156,19 +213,5 @@ export class RoleCheck {
     // A primary that does not answer may be back at any time.
     const relation = await follow(this.#instance, this.#followed, signal).catch(() => undefined)
     return relation !== undefined && relation.kind !== "contained"
-  }
-}
-
-/** After a crash the server refuses connections for a while, and then is a standby. */
-async function roleOf(instance: Instance): Promise<"replica" | "primary" | "recovering"> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      return (await isReplica(instance)) ? "replica" : "primary"
-    } catch (cause) {
-      if (cause instanceof NotAccepting) return "recovering"
-      // When one backend crashes, all others are terminated and the server restarts as a standby.
-      if (cause instanceof Refused || attempt === attemptsMax) throw cause
-      await sleep(attemptInterval)
-    }
   }
 }

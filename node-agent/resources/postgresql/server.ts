@@ -184,6 +184,10 @@ export function signalPid(data: string, pid: number, name: NodeJS.Signals): void
   if (isServerIn(pid, realPathOf(data))) sendSignal(pid, name)
 }
 
+export function processCount(data: string): number {
+  return processesAt(realPathOf(data)).length
+}
+
 function processesAt(folder: string): readonly number[] {
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name))

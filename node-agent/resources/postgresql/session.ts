@@ -5,7 +5,9 @@
  * in this process would connect as root and be refused, so `psql` runs as the owner.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process"
+import { randomUUID } from "node:crypto"
 import { createInterface } from "node:readline"
+import { type LoginFailure, loginFailureIn } from "./failed-login.ts"
 
 /** The fields of each row. */
 export type Rows = readonly (readonly string[])[]
@@ -15,32 +17,11 @@ export interface SessionOptions {
   readonly program: readonly string[]
   /** A libpq connection string. */
   readonly target: string
+  /** After a failed login: the target of the next attempt, if there is to be one. */
+  readonly nextTarget?: (failure: LoginFailure) => Promise<string | undefined>
   readonly password?: string
   /** Settings of the session. They override the defaults of the server, the database and the role. */
   readonly settings?: Readonly<Record<string, string>>
-}
-
-/**
- * The settings that the agent's statements rely on. `synchronous_commit` is not among them, because the agent
- * checks the server's value. Each write that has to wait sets it.
- */
-export function sessionSettings(version: string): Readonly<Record<string, string>> {
-  return {
-    default_transaction_isolation: "read committed",
-    default_transaction_read_only: "off",
-    statement_timeout: "0",
-    lock_timeout: "0",
-    idle_in_transaction_session_timeout: "0",
-    ...(Number(version) >= 14 ? { idle_session_timeout: "0" } : {}),
-    ...(Number(version) >= 17 ? { transaction_timeout: "0" } : {}),
-    role: "none",
-    search_path: "pg_catalog,pg_temp",
-    standard_conforming_strings: "on",
-    client_min_messages: "error",
-    exit_on_error: "off",
-    // Compiling one of these queries takes longer than running it.
-    jit: "off",
-  }
 }
 
 /** The value of libpq's `options`. */
@@ -61,6 +42,22 @@ export class Refused extends Error {
   }
 }
 
+/** No login has succeeded, so no statement was sent. The message is that of the first attempt. */
+export class NoLogin extends Error {
+  override readonly name = "NoLogin"
+  readonly failure: LoginFailure
+
+  constructor(printed: string) {
+    super(printed.replace(/\s+/g, " ").trim() || "the login has failed")
+    this.failure = loginFailureIn(printed)
+  }
+}
+
+/** The server has ended the session. The statement may have been executed. */
+export class Lost extends Error {
+  override readonly name = "Lost"
+}
+
 /** The server is starting, recovering or shutting down, and accepts no connections. */
 export class NotAccepting extends Error {
   override readonly name = "NotAccepting"
@@ -79,6 +76,8 @@ export function ifNotAccepting<T>(answer: T): (cause: unknown) => T {
 }
 
 interface Question {
+  /** The input for psql. */
+  readonly lines: string
   /** The lines of the last error message. They follow the rows. */
   message?: string[]
   readonly rows: (readonly string[])[]
@@ -86,10 +85,10 @@ interface Question {
   readonly failed: (cause: Error) => void
 }
 
-/** Bytes that occur in no value here. They separate fields, and mark a statement's message and result. */
+/** Separates fields. A query that returns text of users returns it as JSON, which has no such byte. */
 const fieldMark = "\x1f"
-const messageMark = "\x1d"
-const endMark = "\x1e"
+/** They mark the login, and a statement's message and result. No text of a user can imitate them. */
+const [loginMark, messageMark, endMark] = [randomUUID(), randomUUID(), randomUUID()]
 const options = [
   "--no-psqlrc",
   "--no-align",
@@ -100,15 +99,49 @@ const options = [
 ]
 
 export class Session {
-  readonly #psql: ChildProcessWithoutNullStreams
+  readonly #options: SessionOptions
   readonly #open: Question[] = []
+  #psql: ChildProcessWithoutNullStreams
   #printed = ""
-  #hasAnswered = false
+  #isLoggedIn = false
+  #firstAttempt: NoLogin | undefined
   #ended: Error | undefined
 
-  constructor({ program, target, password, settings = {} }: SessionOptions) {
+  constructor(options: SessionOptions) {
+    this.#options = options
+    this.#psql = this.#spawn(options.target)
+  }
+
+  get isOpen(): boolean {
+    return this.#ended === undefined
+  }
+
+  get isIdle(): boolean {
+    return this.#open.length === 0
+  }
+
+  /** Statements are answered in order. Rejects with `Refused`, `NoLogin` or `Lost`, unless it is closed. */
+  query(statement: string): Promise<Rows> {
+    return new Promise((answered, failed) => {
+      if (this.#ended !== undefined) return failed(this.#ended)
+      // Output so far is about earlier statements.
+      if (this.isIdle && this.#isLoggedIn) this.#printed = ""
+      const lines = `${statement};\n\\echo ${messageMark} :LAST_ERROR_MESSAGE\n\\echo ${endMark} :SQLSTATE\n`
+      this.#open.push({ lines, rows: [], answered, failed })
+      this.#psql.stdin.write(lines)
+    })
+  }
+
+  /** Statements in progress may still be executed. */
+  close(): void {
+    this.#psql.kill("SIGKILL")
+    this.#fail(new Error("the agent has closed the connection"))
+  }
+
+  #spawn(target: string): ChildProcessWithoutNullStreams {
+    const { program, password, settings = {} } = this.#options
     const [executable = "", ...before] = program
-    this.#psql = spawn(executable, [...before, ...options, target], {
+    const psql = spawn(executable, [...before, ...options, target], {
       cwd: "/",
       env: {
         PATH: process.env.PATH,
@@ -120,43 +153,35 @@ export class Session {
         ...(password === undefined ? {} : { PGPASSWORD: password }),
       },
     })
-    this.#psql.stderr.on("data", (text: Buffer) => {
+    this.#printed = ""
+    psql.stderr.on("data", (text: Buffer) => {
       this.#printed = `${this.#printed}${text}`.slice(-2_000)
     })
     // The last statement may have closed the connection, so psql may have stopped reading.
-    this.#psql.stdin.on("error", () => undefined)
-    this.#psql.on("error", (cause) => this.#fail(cause))
-    this.#psql.on("close", () => this.#fail(this.#lost()))
-    createInterface({ input: this.#psql.stdout }).on("line", (line) => this.#read(line))
+    psql.stdin.on("error", () => undefined)
+    psql.on("error", (cause) => this.#fail(cause))
+    psql.on("close", () => void this.#exited())
+    createInterface({ input: psql.stdout }).on("line", (line) => this.#read(line))
+    // psql reads its input only after the login, so a failed attempt has executed nothing.
+    psql.stdin.write([`\\echo ${loginMark}\n`, ...this.#open.map(({ lines }) => lines)].join(""))
+    return psql
   }
 
-  get isOpen(): boolean {
-    return this.#ended === undefined
-  }
-
-  /** Statements are answered in order. Rejects with `Refused`, or another error if the connection is lost. */
-  query(statement: string): Promise<Rows> {
-    return new Promise((answered, failed) => {
-      if (this.#ended !== undefined) return failed(this.#ended)
-      // Output so far is about earlier statements.
-      if (this.#open.length === 0 && this.#hasAnswered) this.#printed = ""
-      this.#open.push({ rows: [], answered, failed })
-      const result = `\\echo '${messageMark}' :LAST_ERROR_MESSAGE\n\\echo '${endMark}' :SQLSTATE`
-      this.#psql.stdin.write(`${statement};\n${result}\n`)
-    })
-  }
-
-  /** Statements in progress may still be executed. */
-  close(): void {
-    this.#psql.kill("SIGKILL")
-    this.#fail(new Error("the agent has closed the connection"))
+  async #exited(): Promise<void> {
+    if (this.#isLoggedIn || !this.isOpen) return this.#fail(this.#lost())
+    const attempt = new NoLogin(this.#printed)
+    this.#firstAttempt ??= attempt
+    const target = await this.#options.nextTarget?.(attempt.failure)
+    if (target !== undefined && this.isOpen) this.#psql = this.#spawn(target)
+    else this.#fail(this.#firstAttempt)
   }
 
   #read(line: string): void {
     const [question] = this.#open
-    if (question === undefined) return
-    if (line.startsWith(endMark)) this.#answer(question, line.slice(1).trim())
-    else if (line.startsWith(messageMark)) question.message = [line.slice(1)]
+    if (line === loginMark) this.#isLoggedIn = true
+    if (line === loginMark || question === undefined) return
+    if (line.startsWith(endMark)) this.#answer(question, line.slice(endMark.length).trim())
+    else if (line.startsWith(messageMark)) question.message = [line.slice(messageMark.length)]
     else if (question.message === undefined) question.rows.push(line.split(fieldMark))
     else question.message.push(line)
   }
@@ -164,14 +189,13 @@ export class Session {
   /** An error of psql itself has no SQLSTATE. */
   #answer({ rows, message = [], answered, failed }: Question, code: string): void {
     this.#open.shift()
-    this.#hasAnswered = true
     if (code === "00000") answered(rows)
     else if (code === "") failed(this.#lost())
     else failed(new Refused(code, message.join(" ").trim() || `SQLSTATE ${code}`))
   }
 
   #lost(): Error {
-    return new Error(this.#printed.replace(/\s+/g, " ").trim() || "the connection was lost")
+    return new Lost(this.#printed.replace(/\s+/g, " ").trim() || "the connection was lost")
   }
 
   #fail(cause: Error): void {
@@ -183,4 +207,14 @@ export class Session {
 /** Quotes a string as an SQL literal. */
 export function literal(text: string): string {
   return `'${text.replaceAll("'", "''")}'`
+}
+
+/** Makes psql send the statements as one transaction. Unlike `DO`, that needs no extension. */
+export function transaction(statements: readonly string[]): string {
+  return statements.join(" \\; ")
+}
+
+/** A transaction whose commit waits for no standby. */
+export function localTransaction(statements: readonly string[]): string {
+  return transaction(["SELECT set_config('synchronous_commit', 'local', true)", ...statements])
 }

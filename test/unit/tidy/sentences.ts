@@ -20,7 +20,7 @@ const exceptions = [
     "common/quota-error",
   ),
   "protocol/configuration/toml/advice.ts",
-  "node-agent/resources/postgresql/standby/timelines.ts",
+  ...inFolder("node-agent/resources/postgresql", "failed-login", "standby/timelines"),
   // Marks in stored formats.
   ...inFolder("node-agent", "host/spares/disk-label", "qnetd/host/corosync-conf"),
   // Withholds from the witness all text but known phrases, because it may quote a program.

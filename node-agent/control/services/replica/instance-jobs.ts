@@ -59,6 +59,8 @@ const leaveTimeout = 90_000
 const followTimeout = 15_000
 const reopenInterval = 3_000
 const poll = 50
+/** How often a primary is promoted after one crash before it counts as failed. */
+const crashAttemptsMax = 3
 
 export class InstanceJobs {
   readonly #replica: ReplicaResource
@@ -138,13 +140,18 @@ export class InstanceJobs {
     const found = this.#isReturning ? undefined : await find()
     // A job has begun or ended during the check.
     if (found === undefined || this.#job !== before) return { kind: "primary" }
+    const { operations } = this.#replica
+    const mayReturn = found.kind === "replica" && !this.#isMaintained && this.#kept.written() !== undefined
+    if (mayReturn && operations?.crash?.isRecovering()) {
+      if (before?.state !== "running") this.#run("reopen", () => this.#afterCrash(operations))
+      return { kind: "primary" }
+    }
     if (found.kind === "primary" || !this.#isMaintained) {
       this.#notes.set(primaryDown, undefined)
       this.#refusal = undefined
       return found
     }
     this.#before = this.#kept.written() ?? this.#before
-    const { operations } = this.#replica
     if (found.kind === "stopped") this.#refusal = undefined
     const state = { stopped: "it is stopped", replica: this.#refusal?.text ?? "it runs as a replica" }
     const again =
@@ -227,6 +234,30 @@ export class InstanceJobs {
       await operations.restart(right, signal)
       if (written !== undefined) await provenPosition(this.#replica, written)
       await operations.reopen(right, signal)
+    })
+  }
+
+  /** SPEC RS32.1. If it fails, the next check finds no primary, and the service fails over. */
+  async #afterCrash(operations: Operations): Promise<void> {
+    const { crash } = operations
+    const written = this.#kept.written()
+    // The next check may come before this job has its turn.
+    this.#isReturning = true
+    await this.#withPrimaryDown("it is recovering from the crash of a process", async (right, signal) => {
+      for (let attempt = 1; ; attempt += 1) {
+        await crash?.recover(signal)
+        try {
+          const obstacle = await this.#replica.obstacle()
+          if (obstacle !== undefined) throw new Error(obstacle.detail)
+          if (written !== undefined) await provenPosition(this.#replica, written)
+          return await operations.reopen(right, signal)
+        } catch (cause) {
+          // Another process may have crashed meanwhile.
+          if (signal.aborted || attempt === crashAttemptsMax) throw cause
+        }
+      }
+    }).finally(() => {
+      this.#isReturning = false
     })
   }
 

@@ -71,7 +71,7 @@ export class Adoption {
   async beforeFollowing(primary: Peer, signal: AbortSignal): Promise<void> {
     const found = await this.assertPossible()
     const source = await this.#instance.sourceAt(primary.address)
-    const sessions = [this.#instance.connect("database"), this.#instance.connectTo(source)]
+    const sessions = [this.#instance.connect("replication"), this.#instance.connectTo(source)]
     const [own, other] = await Promise.all(sessions.map((each) => each.query("IDENTIFY_SYSTEM"))).finally(
       () => {
         for (const session of sessions) session.close()

@@ -1,23 +1,23 @@
 /**
- * Keeps `pg_hba.conf` and the replication password current (SPEC PG11). A failure here is a note in the
+ * Keeps `pg_hba.conf` and the replication role current (SPEC PG11). A failure here is a note in the
  * status, because the database still serves its clients and a failover would not help.
  */
 import { realpathSync } from "node:fs"
 import { attempt, reasonOf } from "../../../../protocol/result.ts"
-import { admitsExactly, entryFor, localLoginProblem, passwordStatement, withNodes } from "../admission.ts"
+import { admitsExactly, entryFor, epochSettings, role, withNodes } from "../admission.ts"
 import type { Instance } from "../instance.ts"
 import { assertEditable, editOwned, readOwned } from "../owner.ts"
 import { signalServer } from "../server.ts"
-import { Refused } from "../session.ts"
+import { localTransaction, Refused } from "../session.ts"
 import { withLowerCaseNames } from "../settings.ts"
+import { epochOf } from "../standby/timelines.ts"
 import { unheard } from "./listening.ts"
+import { type Repair, repairsOf, roleQuery } from "./replication-role.ts"
 
 export class Housekeeping {
   readonly #instance: Instance
   /** These settings cannot change while a server runs. */
   #fixed: { readonly pid: number | undefined; readonly hba: string; readonly listening: string } | undefined
-  /** The password that this process last set on the primary. */
-  #given: string | undefined
 
   constructor(instance: Instance) {
     this.#instance = instance
@@ -42,49 +42,53 @@ export class Housekeeping {
     }
   }
 
-  /** Sets the new password after a key rotation (SPEC PG5). Connected standbys stay connected. */
-  async setPassword(): Promise<void> {
-    const { password, notes } = this.#instance
-    if (password === this.#given) return
-    try {
-      await this.#instance.query(passwordStatement(this.#instance.verifier))
-      this.#given = password
-      notes.set("password", undefined)
-    } catch (cause) {
-      if (!(cause instanceof Refused)) throw cause
-      const text = `the agent cannot set the password of the role quorumbeat: ${cause.message.slice(0, 200)}`
-      notes.set("password", { effect: "fault", text, fix: "remove the cause; the agent keeps trying" })
-    }
+  /**
+   * On an open primary: repairs the role, including the epoch in its settings, and sets the new password
+   * after a key rotation (SPEC PG5, PG28). Connected standbys stay connected.
+   */
+  async keepRole(): Promise<void> {
+    const history = this.#instance.wal.history()
+    const epoch = epochOf(this.#instance, history, "0")
+    // Release 0.2.0 has the epoch only in the database.
+    const marks = epoch === "0" ? {} : epochSettings(epoch, history.at(-1)?.timeline ?? 1)
+    for (const what of await this.#repairRole(marks))
+      this.#instance.options.printed(`set ${what} of the role ${role}`)
   }
 
-  /** Only the primary sets the password. */
-  forgetPassword(): void {
-    this.#given = undefined
+  /** Before the first write of a promotion. That needs only the role itself, so other failures are notes. */
+  async provideRole(): Promise<void> {
+    await this.#repairRole({})
+  }
+
+  /** Returns what it has repaired. Commits locally, because a standby may need the repair to connect. */
+  async #repairRole(marks: Readonly<Record<string, string>>): Promise<readonly string[]> {
+    const instance = this.#instance
+    const { version, verifier, notes } = instance
+    const repaired: string[] = []
+    let text: string | undefined
+    const repair = async ({ what, statements }: Repair): Promise<void> => {
+      try {
+        await instance.query(localTransaction(statements))
+        repaired.push(what)
+      } catch (cause) {
+        if (!(cause instanceof Refused)) throw cause
+        text ??= `the agent cannot set ${what} of the role ${role}: ${cause.message.slice(0, 200)}`
+      }
+    }
+    let rows = await instance.query(roleQuery)
+    if (rows.length === 0) {
+      await repair({ what: "the definition", statements: [`CREATE ROLE ${role}`] })
+      rows = await instance.query(roleQuery)
+    }
+    for (const each of repairsOf(rows, { version, verifier, marks })) await repair(each)
+    const fix = "remove the cause; the agent keeps trying"
+    notes.set("password", text === undefined ? undefined : { effect: "fault", text, fix })
+    return repaired
+  }
+
+  /** Only the primary repairs the role. */
+  forgetRole(): void {
     this.#instance.notes.set("password", undefined)
-  }
-
-  /** Throws unless a new connection works, or the server is known to refuse it on purpose. */
-  async checkNewConnection(): Promise<void> {
-    const session = this.#instance.connect()
-    try {
-      await session.query("SELECT 1")
-      this.#instance.notes.set("login", undefined)
-    } catch (cause) {
-      const reason = await this.#whyRefused()
-      if (reason === undefined) throw cause
-      const text = `the agent cannot change the in-sync set, because it gets no new connection: ${reason}`
-      this.#instance.notes.set("login", { effect: "fault", text })
-    } finally {
-      session.close()
-    }
-  }
-
-  async #whyRefused(): Promise<string | undefined> {
-    const [[isFull] = []] =
-      await this.#instance.query(`SELECT count(*) >= current_setting('max_connections')::int
-      FROM pg_stat_activity WHERE backend_type = 'client backend'`)
-    if (isFull === "t") return "max_connections is reached"
-    return localLoginProblem(readOwned((await this.#fixedSettings()).hba) ?? "", this.#instance.owner.name)
   }
 
   /**

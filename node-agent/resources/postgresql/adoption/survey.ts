@@ -8,8 +8,11 @@ import { reasonOf } from "../../../../protocol/result.ts"
 import { localLoginProblem } from "../admission.ts"
 import { automaticStart } from "../installation.ts"
 import type { Instance } from "../instance.ts"
+import { database } from "../login.ts"
 import { assertEditable, readOwned } from "../owner.ts"
-import { describeDefault, weakDefaultsQuery } from "../primary/durability.ts"
+import { describeDefault, weakDefaultsIn, weakDefaultsQuery } from "../primary/durability.ts"
+import { shownName } from "../primary/names.ts"
+import { subscriptionWarnings } from "../primary/subscriptions.ts"
 import { runningServer } from "../server.ts"
 import { withLowerCaseNames } from "../settings.ts"
 import { type Changes, changesOf, noChanges } from "./changes.ts"
@@ -75,8 +78,11 @@ async function serverInTheWay(instance: Instance): Promise<readonly string[]> {
   if (server?.socketDirectory === "") throw new Error("it has no Unix socket; set unix_socket_directories")
   // An older connection says nothing about the current `pg_hba.conf`.
   const session = instance.connect()
-  const [[isSuperuser, hasPatroni] = []] = await session.query(loginQuery).finally(() => session.close())
+  const [[isSuperuser, hasPatroni, current] = []] = await session
+    .query(loginQuery)
+    .finally(() => session.close())
   if (isSuperuser !== "on") throw new Error(`the role ${instance.owner.name} is not a superuser`)
+  if (current !== database) throw new Error(`the database ${database} is missing, or takes no login`)
   const { port } = instance.options.config
   const otherPort = `the server uses port ${server?.port}, and the resource has ${port}; set the key port`
   const patroni = "Patroni manages the server; pause Patroni, then stop it on all nodes"
@@ -85,14 +91,18 @@ async function serverInTheWay(instance: Instance): Promise<readonly string[]> {
 
 /** Patroni keeps a connection, also while it is paused. Newer versions add its purpose to the name. */
 const loginQuery = `SELECT current_setting('is_superuser'),
-  EXISTS (SELECT FROM pg_stat_activity WHERE application_name ~ '^Patroni( heartbeat| restapi)?$')`
+  EXISTS (SELECT FROM pg_stat_activity WHERE application_name ~ '^Patroni( heartbeat| restapi)?$'),
+  current_database()`
 
 async function warningsOf(instance: Instance, canAsk: boolean): Promise<readonly string[]> {
-  const defaults = canAsk ? await instance.query(weakDefaultsQuery) : []
-  const names = canAsk ? await instance.query("SELECT oid, quote_ident(datname) FROM pg_database") : []
-  const unlogged = withUnloggedTables(instance.data).map(
-    (oid) => names.find(([each]) => each === oid)?.[1] ?? `with OID ${oid}`,
-  )
+  const defaults = canAsk ? weakDefaultsIn(await instance.query(weakDefaultsQuery)) : []
+  const names = canAsk
+    ? await instance.query("SELECT oid, to_json(quote_ident(datname)) FROM pg_database")
+    : []
+  const unlogged = withUnloggedTables(instance.data).map((oid) => {
+    const [, name] = names.find(([each]) => each === oid) ?? []
+    return name === undefined ? `with OID ${oid}` : shownName(name)
+  })
   const { config, network } = instance.options
   const missing = unheard(
     withLowerCaseNames(config.settings).listen_addresses ?? "*",
@@ -101,9 +111,10 @@ async function warningsOf(instance: Instance, canAsk: boolean): Promise<readonly
   return [
     ...missing.map((address) => `listen_addresses in the key settings lacks ${address}`),
     ...defaults.map(([, , object = "", value = ""]) => describeDefault(object, value)),
+    ...(canAsk ? await subscriptionWarnings(instance) : []),
     ...unlogged.map(
-      (database) =>
-        `database ${database} has unlogged tables, which every restart, switchover and failover empties; keep one with ALTER TABLE ... SET LOGGED`,
+      (name) =>
+        `database ${name} has unlogged tables, which every restart, switchover and failover empties; keep one with ALTER TABLE ... SET LOGGED`,
     ),
   ]
 }

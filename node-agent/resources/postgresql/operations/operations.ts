@@ -15,7 +15,7 @@ import type { Instance } from "../instance.ts"
 import { asOwner, editOwned } from "../owner.ts"
 import { isReplica, problemsOf } from "../primary/promotion.ts"
 import { literal } from "../session.ts"
-import { dropStatement } from "../slots/listing.ts"
+import { dropSlot } from "../slots/listing.ts"
 import { isAgentSlot } from "../slots/names.ts"
 import { primaryLimits } from "../standby/recovery-settings.ts"
 import { until } from "../until.ts"
@@ -32,11 +32,13 @@ interface Parts {
   readonly work: Work
   readonly context: DriverContext
   readonly reinit: Operations["reinit"]
+  readonly crash: Operations["crash"]
   readonly verbs: Pick<ReplicaResource, "demote" | "promote">
 }
 
 export class PostgresqlOperations implements Operations {
   readonly pending: PendingRestart
+  readonly crash: Operations["crash"]
   readonly #parts: Parts
   readonly #instance: Instance
   /** As of the last `checkRestart`. */
@@ -44,6 +46,7 @@ export class PostgresqlOperations implements Operations {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.crash = parts.crash
     this.#instance = parts.instance
     this.pending = new PendingRestart(parts.instance, parts.context.service)
   }
@@ -164,7 +167,7 @@ export async function releaseRunning(instance: Instance): Promise<string> {
     await instance.query(`ALTER SYSTEM SET listen_addresses = ${literal(addresses)}`)
   makeOrdinary(instance)
   await instance.query("SELECT pg_reload_conf()")
-  for (const slot of instance.slots.filter(isAgentSlot)) await instance.query(dropStatement(slot))
+  for (const slot of instance.slots.filter(isAgentSlot)) await dropSlot(instance, slot)
   const { configuration } = instance.installation
   return configuration === undefined
     ? "enable the server's systemd unit"

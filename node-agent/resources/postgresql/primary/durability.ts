@@ -13,15 +13,29 @@
  * that was removed before a check of this process found it.
  */
 import type { Instance } from "../instance.ts"
-import { literal } from "../session.ts"
+import { literal, type Rows } from "../session.ts"
+import { shownName } from "./names.ts"
 
-/** Columns: database and role as OIDs, the object of the ALTER statement that sets the default, the value. */
-export const weakDefaultsQuery = `SELECT setdatabase::text, setrole::text, regexp_replace(CASE
+/** SQL: a pattern for the values of `synchronous_commit` with which a commit waits for the standbys. */
+export const waitingValues = "(on|remote_apply|true|yes|1)"
+
+/** Read its rows with `weakDefaultsIn`. */
+export const weakDefaultsQuery = `SELECT setdatabase::text, setrole::text, to_json(CASE
     WHEN setrole <> 0 THEN 'ROLE ' || setrole::regrole || coalesce(' IN DATABASE ' || quote_ident(datname), '')
-    ELSE coalesce('DATABASE ' || quote_ident(datname), 'ROLE ALL') END, '[[:cntrl:]]', '?', 'g'),
+    ELSE coalesce('DATABASE ' || quote_ident(datname), 'ROLE ALL') END)::text,
   split_part(each, '=', 2)
   FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) each
-  WHERE each ~* '^synchronous_commit=(?!(on|remote_apply|true|yes|1)$)'`
+  WHERE each ~* '^synchronous_commit=(?!${waitingValues}$)'`
+
+/** Columns: database and role as OIDs, the object of the ALTER statement that sets the default, the value. */
+export function weakDefaultsIn(rows: Rows): Rows {
+  return rows.map(([database = "", role = "", object = "", value = ""]) => [
+    database,
+    role,
+    shownName(object),
+    value,
+  ])
+}
 
 const query = `SELECT current_setting('synchronous_standby_names'), now()::text, current_setting('synchronous_commit'),
   concat_ws(' and ', CASE current_setting('fsync') WHEN 'off' THEN 'fsync' END,
@@ -61,8 +75,9 @@ export class Durability {
    * PG12.1).
    */
   async check(role: "primary" | "replica"): Promise<string> {
-    const [[awaited = "", now = "", commit = "", unsynced = ""] = [], ...defaults] =
+    const [[awaited = "", now = "", commit = "", unsynced = ""] = [], ...rows] =
       await this.#instance.query(query)
+    const defaults = weakDefaultsIn(rows)
     this.#remember(defaults, now)
     const weakness =
       (unsynced === "" ? undefined : inFiles(unsynced, "off", "a crash would lose acknowledged writes")) ??

@@ -104,12 +104,11 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
   // agent writes the signal file again whenever it starts the server.
   instance.markAsReplica()
   const write = await instance.within("the first write", signal, async (own) => {
-    // Lets the other nodes connect, by their entries in `pg_hba.conf`.
+    // Lets the other nodes connect, by their entries in `pg_hba.conf` and the replication role.
     await instance.housekeeping.admitNodes()
+    await instance.housekeeping.provideRole()
     const history = instance.wal.history()
-    // Besides the epoch, the statement sets up the role with which standbys connect. `verifier` is the hash
-    // of that role's password.
-    const statement = epochStatement(epoch, history.at(-1)?.timeline ?? 1, instance.verifier)
+    const statement = epochStatement(epoch, history.at(-1)?.timeline ?? 1)
     // `hold` runs the statement, and returns once its commit is seen to block, which proves step 1. The
     // result is that pending write. To save time, the agent meanwhile records the epoch in a file of its own.
     const [held] = await Promise.all([

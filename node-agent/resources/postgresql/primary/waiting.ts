@@ -24,7 +24,7 @@
  */
 import { missing } from "../agent-settings.ts"
 import type { Instance } from "../instance.ts"
-import { literal, type Session } from "../session.ts"
+import { literal, localTransaction, type Session } from "../session.ts"
 import { until } from "../until.ts"
 
 /** A synchronous write. When it returns, all synchronous standbys have all earlier WAL. */
@@ -34,10 +34,7 @@ const probe = "SELECT pg_logical_emit_message(true, 'quorumbeat', '')"
  * A write that commits locally. It makes each standby reply, and only a reply makes the walsender check
  * whether waiting commits can be released under the reloaded settings.
  */
-const nudge = `DO $$ BEGIN
-  PERFORM set_config('synchronous_commit', 'local', true);
-  PERFORM pg_logical_emit_message(true, 'quorumbeat', '');
-END $$`
+const nudge = localTransaction([probe])
 
 /**
  * On a primary, succeeds once commits wait for exactly these standbys, and they have all earlier WAL. The

@@ -1,5 +1,6 @@
-/** Lists and drops the replication slots of a server, in all supported versions. Pure. */
+/** Lists and drops the replication slots of a server, in all supported versions. */
 
+import { setTimeout as sleep } from "node:timers/promises"
 import { firstFew } from "../../../../protocol/wording.ts"
 import { literal, type Rows } from "../session.ts"
 
@@ -43,15 +44,23 @@ export function slotsOf(rows: Rows): readonly Slot[] {
 export const keptBytes = `greatest(pg_size_bytes(current_setting('wal_keep_size')),
   2 * pg_size_bytes(current_setting('wal_segment_size')))`
 
+/** How often a slot's consumer is told to end, and the pause in ms after each time. */
+const signalsMax = 10
+const signalPause = 10
+
 /** Ends the slot's consumer first. It needs a second signal if it blocks while it reports the first. */
-export const dropStatement = (name: string): string => `DO $$ BEGIN
-  FOR attempt IN 1..10 LOOP
-    PERFORM pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = ${literal(name)} AND active;
-    EXIT WHEN NOT FOUND;
-    PERFORM pg_sleep(0.01);
-  END LOOP;
-  PERFORM pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = ${literal(name)};
-END $$`
+export async function dropSlot(
+  server: { query(statement: string): Promise<Rows> },
+  name: string,
+): Promise<void> {
+  const slot = `FROM pg_replication_slots WHERE slot_name = ${literal(name)}`
+  for (let signals = 0; signals < signalsMax; signals += 1) {
+    const ended = await server.query(`SELECT pg_terminate_backend(active_pid) ${slot} AND active`)
+    if (ended.length === 0) break
+    await sleep(signalPause)
+  }
+  await server.query(`SELECT pg_drop_replication_slot(slot_name) ${slot}`)
+}
 
 /** A name has up to 63 characters, and a note is short. */
 const listedMax = 3

@@ -8,7 +8,7 @@ import { missing } from "../agent-settings.ts"
 import type { Duty, Post } from "../consumers.ts"
 import type { Instance } from "../instance.ts"
 import { literal } from "../session.ts"
-import { dropStatement, keptBytes, listed, type Slot, slotsOf, slotsQuery } from "./listing.ts"
+import { dropSlot, keptBytes, listed, type Slot, slotsOf, slotsQuery } from "./listing.ts"
 import { firstSyncVersion, isAgentSlot, slotOfStandby } from "./names.ts"
 
 /** Time in ms between queries, while there are slots and their names stay the same. */
@@ -67,7 +67,7 @@ export class PrimarySlots implements Duty {
     for (const slot of slots) {
       const reason = reasonToDrop(slot)
       if (reason === undefined) continue
-      await this.#post.query(dropStatement(slot.name))
+      await dropSlot(this.#post, slot.name)
       instance.options.printed(`dropped the replication slot ${slot.name}: ${reason}`)
     }
     this.#since = since
@@ -80,9 +80,12 @@ function noteOn(slots: readonly Slot[], standbys: readonly string[], version: nu
     ({ name, isTemporary, isFailover }) => !isAgentSlot(name) && !isTemporary && !(isFailover && isSynced),
   )
   if (lost.length === 0) return undefined
-  const text = `a failover or switchover would lose the replication ${listed(lost)}`
-  if (version < firstSyncVersion || !lost.some(({ isLogical }) => isLogical)) return { effect: "info", text }
-  const fix = "create logical slots with failover = true, and turn on sync_replication_slots on all nodes"
+  const loss = `a failover or switchover would lose the replication ${listed(lost)}`
+  if (!lost.some(({ isLogical }) => isLogical)) return { effect: "info", text: loss }
+  const text = `${loss}; logical consumers get changes before the standbys have them`
+  if (version < firstSyncVersion) return { effect: "info", text }
+  const fix =
+    "turn on sync_replication_slots on all nodes, and create logical slots with failover = true; on a subscriber: ALTER SUBSCRIPTION name SET (failover = true), while it is disabled"
   return { effect: "info", text, fix }
 }
 

@@ -5,7 +5,7 @@
 import type { Note } from "../../notes.ts"
 import type { Duty, Post } from "../consumers.ts"
 import { literal } from "../session.ts"
-import { dropStatement, keptBytes, listed, type Slot, slotsOf, slotsQuery } from "./listing.ts"
+import { dropSlot, keptBytes, listed, type Slot, slotsOf, slotsQuery } from "./listing.ts"
 import { archiveSlot, firstSyncVersion, slotOfStandby } from "./names.ts"
 
 /** Time in ms between queries. With slot synchronization each one spawns a process. */
@@ -57,7 +57,7 @@ export class StandbySlots implements Duty {
     const isStale = ({ name, isSynced, isTemporary }: Slot) =>
       staleSlots.includes(name) && !isSynced && !isTemporary
     for (const { name } of slots.filter(isStale)) {
-      await this.#post.query(dropStatement(name))
+      await dropSlot(this.#post, name)
       instance.options.printed(`dropped the replication slot ${name}, which this server had as the primary`)
     }
     instance.write({ staleSlots: undefined })

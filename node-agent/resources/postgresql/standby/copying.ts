@@ -6,7 +6,6 @@
 import { existsSync, readdirSync, realpathSync } from "node:fs"
 import { join } from "node:path"
 import type { Diverged } from "../../../core/step/replica.ts"
-import { connectionString } from "../agent-settings.ts"
 import { provideDirectory } from "../data/beside.ts"
 import { type Kept, keepData, roomForData } from "../data/diverged.ts"
 import {
@@ -23,6 +22,7 @@ import { incomingIn, stage, swap, type Volume } from "../data/swap.ts"
 import { markAsUnfinished, ownWalOf } from "../data/unfinished.ts"
 import { knownData } from "../installation.ts"
 import type { Instance, Source } from "../instance.ts"
+import { remoteProgram } from "../login.ts"
 import type { Work } from "../work.ts"
 import { readControlFile } from "./control-file.ts"
 import type { ServerFacts } from "./lineage.ts"
@@ -109,18 +109,17 @@ async function takeBackup(
   locations: readonly string[],
 ): Promise<void> {
   const { instance, work, signal, facts } = attempt
-  const { password, ...target } = attempt.source
   const copy = incomingIn(instance.data)
   const escaped = (path: string): string => path.replaceAll("=", "\\=")
   const options = [
     `--pgdata=${copy}`,
-    `--dbname=${connectionString(target)}`,
     ...(wal === undefined ? [] : [`--waldir=${incomingIn(wal)}`]),
     ...locations.map((each) => `--tablespace-mapping=${escaped(each)}=${escaped(incomingIn(each))}`),
     "--checkpoint=fast",
     "--progress",
   ]
-  await work.run("copying", instance.command("pg_basebackup", ...options), signal, { PGPASSWORD: password })
+  const { command, environment } = remoteProgram(instance, attempt.source, "pg_basebackup", options)
+  await work.run("copying", command, signal, environment)
   const { lineage } = await new LocalWal(copy).read(0, signal)
   if (readControlFile(copy).system !== facts.system || forkOf(lineage, facts.lineage) < endOf(facts.lineage))
     throw new Error("the copy lacks WAL that the primary had before it")

@@ -1,11 +1,12 @@
 /** Rewinds diverged data in place, after a dry run, and with a saved copy to return to (SPEC PG24). */
 import { reasonOf } from "../../../../protocol/result.ts"
-import { connectionString } from "../agent-settings.ts"
+import { monotonicNow } from "../../../host/kernel/clock.ts"
 import { giveUpOriginal, type Kept, keepData, roomForData } from "../data/diverged.ts"
 import { partsOf } from "../data/layout.ts"
 import { shortageOf } from "../data/room.ts"
 import { markAsComplete, markAsUnfinished } from "../data/unfinished.ts"
-import { optionsOf, sessionSettings } from "../session.ts"
+import { crowded } from "../failed-login.ts"
+import { mayRepeat, remoteProgram } from "../login.ts"
 import { until } from "../until.ts"
 import { hasPrinted } from "../work.ts"
 import type { Attempt } from "./copying.ts"
@@ -30,7 +31,8 @@ export async function rewind(attempt: Attempt, own: ServerFacts, from: number, k
   await instance.shutDown(signal)
   await endTimeline(attempt, own, from)
   await runRewind(attempt, "checking the rewind", "--dry-run").catch((cause) => {
-    throw hasPrinted(cause, lasting) ? new CannotRewind(reasonOf(cause)) : cause
+    // `pg_rewind` needs one of the connections that clients compete for, and a base backup does not.
+    throw hasPrinted(cause, lasting) || hasPrinted(cause, crowded) ? new CannotRewind(reasonOf(cause)) : cause
   })
   if (shortage === undefined) await keepData(instance, { kept, method: "copy" }, work, signal)
   else instance.options.printed(`rewinding without a spare copy: ${shortage.message}`)
@@ -111,14 +113,13 @@ async function runRewind(
   what: string,
   ...more: readonly string[]
 ): Promise<void> {
-  const { password, ...target } = source
-  const settings = optionsOf(sessionSettings(instance.installation.version))
-  const connection = connectionString({ ...target, dbname: "postgres", options: settings })
-  const options = [
-    `--target-pgdata=${instance.data}`,
-    `--source-server=${connection}`,
-    "--progress",
-    "--no-ensure-shutdown",
-  ]
-  await work.run(what, instance.command("pg_rewind", ...options, ...more), signal, { PGPASSWORD: password })
+  const options = [`--target-pgdata=${instance.data}`, "--progress", "--no-ensure-shutdown", ...more]
+  const { command, environment } = remoteProgram(instance, source, "pg_rewind", options)
+  for (const began = monotonicNow(); ; ) {
+    try {
+      return await work.run(what, command, signal, environment)
+    } catch (cause) {
+      if (!hasPrinted(cause, crowded) || !(await mayRepeat(began))) throw cause
+    }
+  }
 }

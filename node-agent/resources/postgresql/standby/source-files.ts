@@ -21,8 +21,6 @@ const filesQuery = `WITH RECURSIVE files (location, path, size, isdir) AS (
 
 /** Throws if the primary cannot read one of its files. */
 export async function surveySource(session: Session): Promise<SourceSizes> {
-  // The planner expects millions of rows, and would compile the query.
-  await session.query("SET jit = off")
   const rows = await session.query(filesQuery).catch(failedIn("checking the primary's files"))
   return new Map(rows.map(([location = "", bytes]) => [location, Number(bytes)]))
 }

@@ -1,0 +1,76 @@
+/**
+ * Finds what users have done that the agent cannot work around, and must not undo (SPEC PG29). The status
+ * names it before a promotion or a standby depends on it. None of it is a failure of the server.
+ */
+import type { Note } from "../../notes.ts"
+import { localLoginProblem, role } from "../admission.ts"
+import { isRefusal } from "../failed-login.ts"
+import type { Instance } from "../instance.ts"
+import { database } from "../login.ts"
+import { readOwned } from "../owner.ts"
+import { processCount } from "../server.ts"
+import { literal, NoLogin, Refused } from "../session.ts"
+import { settingsInFiles } from "./server-settings.ts"
+
+/**
+ * The SQLSTATEs of a lock that was not granted, a cancelled statement, a deadlock or a conflict with
+ * recovery, a full lock table, and a name in another encoding.
+ */
+const causedByUsers = /^(55P03|57014|40...|53200|22021|22P05)$/
+
+/** Why a statement or a login has failed, if users have caused that and the server may be sound. */
+export async function hindranceOf(instance: Instance, cause: unknown): Promise<string | undefined> {
+  if (cause instanceof Refused) return causedByUsers.test(cause.code) ? cause.message : undefined
+  if (!(cause instanceof NoLogin) || !isRefusal(cause.failure)) return undefined
+  if (cause.failure === "crowded" || (await isFull(instance))) return "all connections are in use"
+  const { hba_file: hba = "" } = await settingsInFiles(instance, ["hba_file"])
+  const problem = localLoginProblem(readOwned(hba) ?? "", instance.owner.name)
+  return problem ?? (cause.failure === "forbidden" ? cause.message : undefined)
+}
+
+/** For a server whose messages are translated. `pg_stat_activity` does not list logins in progress. */
+async function isFull(instance: Instance): Promise<boolean> {
+  return processCount(instance.data) >= Number((await instance.control()).get("max_connections setting"))
+}
+
+/** Why logins get no answer, if they wait for a lock. A process has no state until it is logged in. */
+export async function blockedLogin(instance: Instance): Promise<string | undefined> {
+  const [[blocker] = []] = await instance.query(`SELECT (pg_blocking_pids(pid))[1] FROM pg_locks l
+    WHERE NOT granted AND NOT EXISTS (SELECT FROM pg_stat_get_activity(l.pid) WHERE state <> 'starting')`)
+  return blocker === undefined ? undefined : `logins wait for a lock of the process ${blocker}`
+}
+
+/** A prepared transaction keeps its locks through a failover. A standby does not list it. */
+const query = `SELECT (SELECT datallowconn FROM pg_database WHERE datname = '${database}'), current_database(),
+  (SELECT to_json(min(gid)) FROM pg_prepared_xacts WHERE transaction IN
+    (SELECT s.xmax FROM pg_db_role_setting s WHERE setrole = to_regrole('${role}') AND setdatabase = 0))`
+
+/** Standbys replay the same catalogs, so each reports for itself what a failover to it would meet. */
+export async function noteOnCatalogs(
+  instance: Instance,
+  own: "primary" | "replica",
+): Promise<Note | undefined> {
+  const [[isOpen, current, prepared = ""] = []] = await instance.query(query)
+  const effect = own === "primary" ? "fault" : "slow-failover"
+  const harm = "so no standby can begin to follow a primary"
+  if (isOpen === "")
+    return {
+      effect,
+      text: `the database ${database} is missing, ${harm}`,
+      fix: `CREATE DATABASE ${database} TEMPLATE template0`,
+    }
+  if (isOpen === "f")
+    return {
+      effect,
+      text: `the database ${database} allows no connections, ${harm}`,
+      fix: `ALTER DATABASE ${database} ALLOW_CONNECTIONS true`,
+    }
+  if (current !== database)
+    return { effect, text: `the database ${database} takes no login, ${harm}`, fix: "see the server's log" }
+  if (prepared === "") return undefined
+  return {
+    effect: "fault",
+    text: `a prepared transaction has changed the role ${role}, and every promotion would wait for it`,
+    fix: `ROLLBACK PREPARED ${literal(JSON.parse(prepared))}`,
+  }
+}
