@@ -93,7 +93,11 @@ function launchEtcd(stage: Stage, layout: Layout, name: string): void {
   ])
 }
 
-function settings({ machines }: Stage, name: string, { layout, timings, parameters }: PatroniPlan): unknown {
+function settings(
+  { machines, segmentMegabytes }: Stage,
+  name: string,
+  { layout, timings, parameters }: PatroniPlan,
+): unknown {
   const members = etcdOf(layout).filter((each) => each === name || layout.helpers.includes(each))
   const { address } = machines.of(name)
   return {
@@ -113,7 +117,7 @@ function settings({ machines }: Stage, name: string, { layout, timings, paramete
         synchronous_mode: true,
         postgresql: { use_pg_rewind: true, use_slots: true, parameters },
       },
-      initdb: [{ encoding: "UTF8" }, "data-checksums"],
+      initdb: [{ encoding: "UTF8" }, "data-checksums", { "wal-segsize": String(segmentMegabytes) }],
     },
     postgresql: {
       listen: `0.0.0.0:${port}`,

@@ -25,12 +25,12 @@ export function quorumbeat({ name, title, layout, profile, program }: Quorumbeat
     layout,
     period: 1_000,
     addresses: () => prepared().addresses,
-    async begin({ machines, directory }) {
+    async begin({ machines, directory, segmentMegabytes }) {
       const ofSites = sites && {
         hasWitness: true,
         serviceKeys: { other_sites: "in-sync", patience_ms: 1_000 },
       }
-      const plan = { machines, directory, program, profile, settings: {}, ...ofSites }
+      const plan = { machines, directory, program, profile, segmentMegabytes, settings: {}, ...ofSites }
       database = await QuorumbeatDatabase.prepare(plan)
       database.cluster.startAgents()
     },
@@ -40,13 +40,19 @@ export function quorumbeat({ name, title, layout, profile, program }: Quorumbeat
     async switchover(_, primary) {
       const other = sites?.find(({ nodes }) => !nodes.includes(primary))
       if (other !== undefined) await prepared().moveTicket(primary, other.name)
-      else await prepared().move(databases.find((each) => each !== primary) ?? "")
+      // A lasting preference would move the database back after the next fault, which the others do not do.
+      else
+        await prepared().move(databases[(databases.indexOf(primary) + 1) % databases.length] ?? "", {
+          once: true,
+        })
     },
     async isWhole({ machines }, primary) {
       if ((await replicasOf(machines.of(primary))).synchronous < databases.length - 1) return false
       // A replica of another site is in sync only when that site has stored it.
-      const replicas = (await prepared().shown())?.replicas ?? []
-      return replicas.filter(({ in_sync }) => in_sync).length === databases.length
+      const { replicas = [], failures = [] } = (await prepared().shown()) ?? {}
+      // Each fault is meant to be the first. A node whose server was killed twice would be in backoff.
+      if (failures.length > 0) await prepared().cleanUp(primary)
+      return failures.length === 0 && replicas.filter(({ in_sync }) => in_sync).length === databases.length
     },
     // While the vote of the witness is awake, the other site has to wait it out (SPEC M12).
     isSettled: async () => sites === undefined || (await prepared().cluster.voteRests()),

@@ -7,10 +7,11 @@ import { chmodSync } from "node:fs"
 import { join } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
 import { mayCreateNamespaces } from "../../support/needs.ts"
-import { listOption } from "../options.ts"
+import { countOption, listOption } from "../options.ts"
 import type { Bench, Section } from "../section.ts"
 import { statisticsOf } from "../statistics.ts"
 import { allParts, type Entry, type Part } from "./parts.ts"
+import { measureSwitchovers } from "./switchovers.ts"
 import { type Fault, faultsOfOneSite, faultsOfSites, type Outcome, Trials } from "./trials.ts"
 
 const systemNames = allParts("").flatMap(({ name, entries }) => [
@@ -31,6 +32,7 @@ export const postgresql: Section = {
       `at one site ${faultsOfOneSite.join(", ")}; at two ${faultsOfSites.join(", ")}`,
       faultNames,
     ),
+    switchovers: countOption("instead of the faults: N switchovers in a row, and how far their pauses vary"),
     together: { about: "run the systems in parallel; faster, but they affect each other" },
   },
   measure: measureParts,
@@ -42,6 +44,16 @@ async function measureParts({ workplace, options, say }: Bench): Promise<void> {
   if (parts.length === 0) throw new Error("these systems have none of these faults")
   // The servers' own user reads some of the files.
   chmodSync(workplace.directory, 0o755)
+  if (options.switchovers !== undefined) {
+    for (const { system } of parts.flatMap(({ entries }) => entries))
+      await measureSwitchovers(
+        system,
+        Number(options.switchovers),
+        join(workplace.directory, system.name),
+        say,
+      )
+    return
+  }
   const measured = new Map<Part, readonly Series[]>()
   for (const part of parts) {
     const all = part.entries.map((entry) => {
@@ -97,7 +109,9 @@ class Series {
   }
 
   async open(): Promise<void> {
-    this.#trials = await Trials.open(this.entry.system, this.#directory).catch((cause) => this.#fail(cause))
+    this.#trials = await Trials.open(this.entry.system, this.#directory, 16).catch((cause) =>
+      this.#fail(cause),
+    )
   }
 
   async cause(fault: Fault, round: number): Promise<void> {

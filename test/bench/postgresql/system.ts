@@ -28,6 +28,8 @@ export function sitesOf(nodesPerSite: number, ...helpers: readonly string[]): La
 export interface Stage {
   readonly machines: Machines
   readonly directory: string
+  /** The size of a WAL segment. */
+  readonly segmentMegabytes: number
 }
 
 export interface System {

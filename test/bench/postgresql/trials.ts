@@ -65,14 +65,14 @@ export class Trials {
   }
 
   /** Resolves when all machines have their role. */
-  static async open(system: System, directory: string): Promise<Trials> {
+  static async open(system: System, directory: string, segmentMegabytes: number): Promise<Trials> {
     mkdirSync(directory)
     const { databases, helpers, sites } = system.layout
     const names = [...databases, ...helpers]
     const folder = join(directory, "machines")
     const disks = databaseDisks(2_000)
     const machines = await new Machines({ names, folder, disks, ...(sites && { sites, roundTrip }) }).turnOn()
-    const stage = { machines, directory }
+    const stage = { machines, directory, segmentMegabytes }
     await system.begin(stage)
     await waitFor({ what: "a primary", limit: wholeLimit, interval: 500 }, () =>
       createTable(stage, databases),
@@ -114,6 +114,27 @@ export class Trials {
     const pauseOfRepair = this.#client.pauseSince(repaired - dyingTime)
     this.#client.suspend()
     return { fault, pause, pauseOfRepair, latency, ...found }
+  }
+
+  /**
+   * One switchover after the other, each as soon as all machines have their role again. The client never
+   * stops, and each pause is the longest until the next switchover.
+   */
+  async switchovers(
+    count: number,
+    each: (pause: number) => void,
+  ): Promise<Pick<Outcome, "lost" | "doubled">> {
+    this.#client.resume()
+    for (let round = 0; round < count; round += 1) {
+      const { machine: primary } = await this.#client.writing(takeoverLimit)
+      const from = now()
+      await this.#system.switchover(this.#stage, primary)
+      await this.#client.writing(takeoverLimit, primary)
+      await this.#whole()
+      await this.#client.writing(takeoverLimit)
+      each(this.#client.pauseSince(from))
+    }
+    return await this.#check()
   }
 
   async close(): Promise<void> {
@@ -165,7 +186,7 @@ export class Trials {
   }
 
   async #whole(): Promise<void> {
-    await waitFor({ what: "all machines have their role", limit: wholeLimit, interval: 500 }, async () => {
+    await waitFor({ what: "all machines have their role", limit: wholeLimit, interval: 200 }, async () => {
       const { machine } = await this.#client.writing(wholeLimit)
       return (await this.#system.isWhole(this.#stage, machine)) || undefined
     })

@@ -79,7 +79,11 @@ it("[H23] each role answers each health check as with Patroni", { timeout: 3 * l
     async (machines, { directory }) => {
       const timings = { ttl: 30, loop_wait: 2, retry_timeout: 10, primary_start_timeout: 300 }
       await machines.turnOn()
-      await patroni({ name: "patroni", title: "Patroni", layout, timings }).begin({ machines, directory })
+      await patroni({ name: "patroni", title: "Patroni", layout, timings }).begin({
+        machines,
+        directory,
+        segmentMegabytes: 16,
+      })
       return await answersOf(machines)
     },
   )

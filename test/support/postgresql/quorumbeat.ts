@@ -116,10 +116,15 @@ export class QuorumbeatDatabase {
     })
   }
 
-  async move(to: string): Promise<void> {
+  async move(to: string, how: { readonly once?: true } = {}): Promise<void> {
     const agent = this.agent(to)
-    const result = await agent.command({ kind: "service-move", service, to: nodeId(agent.node.id) })
+    const result = await agent.command({ kind: "service-move", service, to: nodeId(agent.node.id), ...how })
     if (result.kind === "refused") throw new Error(`no move to ${to}: ${result.message}`)
+  }
+
+  /** Like `quorumbeat service cleanup` on that machine. */
+  async cleanUp(machine: string): Promise<void> {
+    await this.agent(machine).command({ kind: "service-cleanup", service })
   }
 
   /** Like `quorumbeat ticket move` on the primary. Resolves when the command is accepted. */

@@ -62,7 +62,7 @@ export class Watched {
   /** Resolves with the last write when an application can write, to a machine other than the old primary. */
   async writing(limit: number, previous?: string): Promise<Write> {
     return await waitFor({ what: "writes are acknowledged", limit }, () => {
-      const last = this.#ofApplication().at(-1)
+      const last = this.all().findLast(({ address }) => this.#plan.addresses.includes(address))
       const isPresent = last !== undefined && now() - last.acknowledged < recent && last.machine !== previous
       return isPresent ? last : undefined
     })
