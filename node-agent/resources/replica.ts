@@ -11,6 +11,7 @@ import type { ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import type { Obstacle } from "../core/step/obstacle.ts"
 import type { InstanceDetails, InstanceNote, Keep, Position } from "../core/step/replica.ts"
 import type { Right } from "./context.ts"
+import type { Waits } from "./waits.ts"
 
 export interface ReplicaResource {
   /**
@@ -60,6 +61,10 @@ export interface ReplicaResource {
   details?(): Promise<InstanceDetails>
   /** The current notes for the status. Read every second, also while a verb runs. */
   notes?(): readonly InstanceNote[]
+  /** What the verbs are waiting for, if the driver names that. The agent adds its own waits. */
+  readonly waits?: Waits
+  /** See `Resource.watchExit`. */
+  watchExit?(listener: () => void): void
   /** Called before the primary stops. Does work in advance that would prolong `demote` (SPEC RS14). */
   prepare?(): Promise<void>
   /** Shuts the primary down cleanly (SPEC RS14): disconnects clients, then sends the rest to the replicas. */

@@ -61,6 +61,11 @@ export interface Resource {
   /** Checks the resource without changing it. `epoch` is `neverStarted` if no start is recorded. */
   monitor(epoch: string, signal?: AbortSignal): Promise<Finding>
   /**
+   * Calls `listener` when the driver sees that the resource's process has exited. The next check then comes
+   * at once, and only that check decides whether the resource has failed.
+   */
+  watchExit?(listener: () => void): void
+  /**
    * Returns what prevents this node from running the resource, apart from faults of the resource itself.
    * Called after a failed start or check, and then repeatedly until it is resolved. Changes nothing.
    */

@@ -155,6 +155,10 @@ export const placements: Readonly<Record<PlacementWord, Explanation>> = {
   "no-ticket": noTicket,
   "no-mandate": noTicket,
   "ticket-moving": { means: "The service's ticket is moving to another site.", advice: nothing },
+  "awaiting-replica": {
+    means: "The service's ticket moves to another site as soon as a replica there is in sync.",
+    advice: "The move is cancelled if that takes more than 50 s.",
+  },
   "active-elsewhere": {
     means: "Another site still runs the service.",
     advice: "If it persists, read the status at that site.",

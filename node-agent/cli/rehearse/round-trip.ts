@@ -465,7 +465,9 @@ function isHeldBack({ is_halted, reason_code }: ServicePlacement): boolean {
 }
 
 function isLeaving({ reason_code }: ServicePlacement): boolean {
-  return ["preparing-switchover", "stops-after", "stopping", "ticket-moving"].includes(reason_code ?? "")
+  return ["awaiting-replica", "preparing-switchover", "stops-after", "stopping", "ticket-moving"].includes(
+    reason_code ?? "",
+  )
 }
 
 function commandFor({ name }: ServicePlacement): string {

@@ -69,8 +69,10 @@ interface Failure {
 
 export class Monitors {
   readonly #options: MonitorOptions
-  /** Each cancels a scheduled check. */
-  readonly #scheduled = new Set<() => void>()
+  /** The function that cancels each resource's next check. */
+  readonly #scheduled = new Map<Resource, () => void>()
+  /** The resources whose process has exited during a check, which may have missed that. */
+  readonly #exited = new Set<Resource>()
   readonly #checks = new Set<AbortController>()
   /** The resources that were last reported as failed, or as found running. */
   readonly #reported = new Set<Resource>()
@@ -80,6 +82,7 @@ export class Monitors {
 
   constructor(options: MonitorOptions) {
     this.#options = options
+    for (const resource of options.resources) resource.watchExit?.(() => this.#checkAfterExit(resource))
   }
 
   begin(firstCheck: "soon" | "regular" = "regular"): void {
@@ -87,6 +90,7 @@ export class Monitors {
     this.#inconclusive.clear()
     this.#reported.clear()
     this.#failedProbes.clear()
+    this.#exited.clear()
     for (const resource of this.#options.resources)
       this.#checkLater(resource, firstCheck === "soon" && !resource.isCheckCheap ? firstInterval : undefined)
     if (this.#options.expected() === "running") this.#options.bypass?.begin()
@@ -116,20 +120,27 @@ export class Monitors {
 
   /** Cancels the checks in progress and ignores their results. */
   end(): void {
-    for (const cancel of this.#scheduled) cancel()
+    for (const cancel of this.#scheduled.values()) cancel()
     this.#scheduled.clear()
     for (const check of this.#checks) check.abort()
     this.#checks.clear()
     this.#options.bypass?.end()
   }
 
+  #checkAfterExit(resource: Resource): void {
+    if (this.#options.expected() !== "running") return
+    if (this.#scheduled.has(resource)) this.#checkLater(resource, 1)
+    else this.#exited.add(resource)
+  }
+
   #checkLater(resource: Resource, within = Number.POSITIVE_INFINITY): void {
+    this.#scheduled.get(resource)?.()
     const schedule = resource.isCheckCheap === true ? atNextTick : afterInterval
     const cancel = schedule(Math.min(this.#intervalOf(resource), within), () => {
-      this.#scheduled.delete(cancel)
+      this.#scheduled.delete(resource)
       void this.#check(resource)
     })
-    this.#scheduled.add(cancel)
+    this.#scheduled.set(resource, cancel)
   }
 
   #intervalOf(resource: Resource): number {
@@ -161,7 +172,7 @@ export class Monitors {
     } else this.#failedProbes.delete(resource)
     // The result is reported again until the service is stopped, because an earlier report may have had no
     // effect.
-    this.#checkLater(resource)
+    this.#checkLater(resource, this.#exited.delete(resource) ? 1 : undefined)
     this.#report(resource, finding, failure)
   }
 

@@ -10,6 +10,7 @@ import { noTimeLimit } from "../../host/programs/outcome.ts"
 import { ask, outputOf } from "../../host/programs/query.ts"
 import { Notes } from "../notes.ts"
 import { failedIn } from "../resource.ts"
+import { Waits } from "../waits.ts"
 import { epochQuery, role, verifierOf } from "./admission.ts"
 import { environmentScript } from "./adoption/environment.ts"
 import { Housekeeping } from "./adoption/housekeeping.ts"
@@ -45,6 +46,7 @@ import type { Needs, Settings } from "./settings.ts"
 import { readControlFile } from "./standby/control-file.ts"
 import { dropMisleadingHistories, Launcher } from "./standby/launch.ts"
 import { LocalWal } from "./standby/local-wal.ts"
+import { ReadAhead } from "./standby/read-ahead.ts"
 import { primaryLimits, recoveryOverrides } from "./standby/recovery-settings.ts"
 import { forgetTimelines, noteForeignTimeline } from "./standby/timelines.ts"
 import { until } from "./until.ts"
@@ -106,6 +108,10 @@ export class Instance {
   readonly data: string
   /** Shown in the status of all nodes of the site. */
   readonly notes = new Notes()
+  readonly waits: Waits = new Waits((text) => this.options.printed(text))
+  readonly readAhead: ReadAhead = new ReadAhead(this)
+  /** Called when a postmaster that this process has started exits. */
+  exited: () => void = () => undefined
   readonly housekeeping: Housekeeping = new Housekeeping(this)
   readonly wal: LocalWal
   readonly guard: CommitGuard = new CommitGuard(this)
@@ -175,8 +181,9 @@ export class Instance {
     this.write({ phase: "replica", source, ...(wasPrimary ? { complete: [] } : {}) })
     this.markAsReplica()
     noteForeignTimeline(this)
-    await dropMisleadingHistories(this, signal)
-    const start = () => this.within("the start", signal, (own) => this.#startWithLimits(own))
+    await this.within("the scan of the WAL", signal, (own) => dropMisleadingHistories(this, own))
+    await this.within("the check of the settings", signal, () => this.configured.apply())
+    const start = () => this.within("the start of the server", signal, (own) => this.#startWithLimits(own))
     await this.configured.start(start, signal)
   }
 
@@ -201,7 +208,8 @@ export class Instance {
     const server = [this.installation.program("postgres"), "-D", this.data, ...parameters]
     provideFile(this.owner, log)
     const command = asOwner(this.owner, [...withOutput, log, ...server])
-    await this.#launcher.launch(() => spawnServer(this.data, log, command, exports), signal)
+    const spawn = () => spawnServer(this.data, log, command, exports, () => this.exited())
+    await this.#launcher.launch(spawn, signal)
     // A query during startup may have found the server half started.
     this.close()
   }
@@ -220,7 +228,10 @@ export class Instance {
     }
   }
 
-  /** Runs a phase that fails after `start_timeout_ms` without progress. `what` names it in the error. */
+  /**
+   * Runs a phase that fails after `start_timeout_ms` without progress. `what` names it in the error, and
+   * follows "waiting for" in the status and the log.
+   */
   within<T>(what: string, signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const time = this.options.config.startTimeout
     const activity = new Activity(this.data)
@@ -231,7 +242,8 @@ export class Instance {
       return activity.hasProgressed() || progress !== before
     }
     const reason = `${what} made no progress for ${time} ms (start_timeout_ms)`
-    return limited({ time, reason, hasProgressed, late: () => this.close() }, signal, work)
+    const limit = { time, reason, hasProgressed, late: () => this.close() }
+    return this.waits.during(what, () => limited(limit, signal, work))
   }
 
   /**
@@ -284,7 +296,7 @@ export class Instance {
     this.close()
     const { stopTimeout } = this.options.config
     this.#launcher.kill()
-    if (!(await killServer(this.data, stopTimeout)))
+    if (!(await this.waits.during("the exit of the server", () => killServer(this.data, stopTimeout))))
       throw new Error(`some server processes survived SIGKILL for ${stopTimeout} ms (stop_timeout_ms)`)
     this.#mayHang = true
   }

@@ -12,6 +12,7 @@ import type { Obstacle } from "../../core/step/obstacle.ts"
 import type { InstanceDetails, InstanceNote, Keep, Position } from "../../core/step/replica.ts"
 import type { DriverContext, Right } from "../context.ts"
 import type { Peer, Progress, ReplicaResource, RoleFinding } from "../replica.ts"
+import type { Waits } from "../waits.ts"
 import { Adoption } from "./adoption/adoption.ts"
 import { initdbOptions } from "./adoption/initdb.ts"
 import { needsOf } from "./adoption/listening.ts"
@@ -29,6 +30,7 @@ import { Crashes } from "./primary/crashes.ts"
 import { markableOf } from "./primary/markable.ts"
 import { isReplica, promote } from "./primary/promotion.ts"
 import { shutDownCleanly } from "./primary/shutdown.ts"
+import { confirmationBy } from "./primary/waiting.ts"
 import { RoleCheck } from "./role-check.ts"
 import { hungDisk } from "./server.ts"
 import { ifNotAccepting, type Rows } from "./session.ts"
@@ -64,6 +66,8 @@ export class PostgresqlReplica implements ReplicaResource {
   #isPromoting = false
   /** Epoch of this process's last promotion. It is not visible in the database until the primary is open. */
   #epoch: string | undefined
+  /** The postmaster at the last call of `progress`. */
+  #seenPid: number | undefined
 
   constructor(config: PostgresqlResource, context: DriverContext) {
     const network = {
@@ -100,6 +104,14 @@ export class PostgresqlReplica implements ReplicaResource {
       reinit: (primary, how, signal) =>
         this.#replace(signal, () => this.#rejoining.reinit(primary, how, signal)),
     })
+  }
+
+  get waits(): Waits {
+    return this.#instance.waits
+  }
+
+  watchExit(listener: () => void): void {
+    this.#instance.exited = listener
   }
 
   /** The next check applies the settings. */
@@ -172,7 +184,7 @@ export class PostgresqlReplica implements ReplicaResource {
       }
       if (isUnmanaged) await this.#adoption.beforeFollowing(primary, signal)
       const relation = await this.#instance.within(
-        `waiting for ${primary.name} as the primary`,
+        `the answer of ${primary.name} as the primary`,
         signal,
         (own) => follow(this.#instance, primary, own),
       )
@@ -210,6 +222,7 @@ export class PostgresqlReplica implements ReplicaResource {
 
   progress(): Promise<Progress> {
     return this.#ask(async () => {
+      this.#noticeExit()
       const rows =
         await this.#instance.query(`SELECT '', pg_current_wal_flush_lsn(), pg_current_wal_insert_lsn(),
         pg_size_bytes(current_setting('wal_segment_size')) UNION ALL
@@ -231,6 +244,13 @@ export class PostgresqlReplica implements ReplicaResource {
       const markable = markableOf({ flushed, inserted, segmentBytes: Number(segment) })
       return { offset: flushed, replicas, markable, identity: readControlFile(this.#instance.data).system }
     })
+  }
+
+  /** A server that another process has started exits without an event here. Each exit is reported once. */
+  #noticeExit(): void {
+    const before = this.#seenPid
+    this.#seenPid = this.#instance.pid
+    if (before !== undefined && this.#seenPid === undefined) this.#instance.exited()
   }
 
   details(): Promise<InstanceDetails> {
@@ -260,7 +280,7 @@ export class PostgresqlReplica implements ReplicaResource {
       // During a promotion, data that the agent has never run is that of an unfinished initdb.
       if (!this.#instance.hasData || (this.#isPromoting && this.#adoption.isPending)) return
       if (this.#adoption.isPending) await this.#adoption.beforePromotion(signal)
-      const what = `waiting for ${nodes.map(({ name }) => name).join(" and ") || "no standby"}`
+      const what = confirmationBy(names)
       await this.#instance.within(what, signal, (own) => this.#instance.guard.waitFor(replicas, own))
     })
   }
@@ -281,7 +301,7 @@ export class PostgresqlReplica implements ReplicaResource {
         if (this.#hadData && !this.#instance.hasData)
           throw new Error(`the data in ${this.#instance.data} has disappeared`)
         if (!this.#instance.hasData) await this.#create(signal)
-        await reserveSlots(this.#instance)
+        await this.#instance.within("the creation of slots", signal, () => reserveSlots(this.#instance))
         await promote(
           this.#instance,
           right.epoch,
@@ -300,7 +320,10 @@ export class PostgresqlReplica implements ReplicaResource {
   /** A checkpoint now shortens the shutdown checkpoint, during which clients have to wait. */
   async prepare(): Promise<void> {
     const session = this.#instance.connect()
-    await session.query("CHECKPOINT").finally(() => session.close())
+    await this.waits.during("a checkpoint before the switchover", () =>
+      session.query("CHECKPOINT").finally(() => session.close()),
+    )
+    await this.#instance.readAhead.read()
   }
 
   demote(signal: AbortSignal): Promise<void> {

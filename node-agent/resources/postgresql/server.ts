@@ -48,6 +48,7 @@ export function spawnServer(
   log: string,
   command: readonly string[],
   exports: string,
+  exited: () => void = () => undefined,
 ): SpawnedServer {
   const [program = "", ...parameters] = command
   const env = { PATH: process.env.PATH, LC_ALL: "C.UTF-8", EXPORTS: exports }
@@ -56,6 +57,7 @@ export function spawnServer(
   let reason: string | undefined
   child.on("exit", () => {
     reason = `the server exited; see ${log}`
+    exited()
   })
   child.on("error", (cause) => {
     reason = `the server cannot be run: ${cause.message}`

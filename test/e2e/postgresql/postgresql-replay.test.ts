@@ -179,7 +179,7 @@ describe("the agent", () => {
     }
     signalProcess(a2.data, "walreceiver", "SIGSTOP")
     const waiting = a1.resource.waitFor([a2.peer(first)], 0, signal)
-    await expect(waiting).rejects.toThrow("waiting for a2 made no progress for 1000 ms (start_timeout_ms)")
+    await expect(waiting).rejects.toThrow("all writes by a2 made no progress for 1000 ms (start_timeout_ms)")
     const held = () => a1.ask("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
     await expect.poll(held, patiently).toEqual(["0"])
     signalProcess(a1.data, "checkpointer", "SIGSTOP")

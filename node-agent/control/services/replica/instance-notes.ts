@@ -12,6 +12,9 @@ export class InstanceNotes {
   /** A start is in progress. The driver ends one that stands still. */
   isStarting = false
   readonly #timer: NodeJS.Timeout
+  readonly #replica: Pick<ReplicaResource, "notes">
+  readonly #report: (notes: readonly InstanceNote[]) => void
+  #isClosed = false
   #failure: string | undefined
   /** Time in ms since attempts began to fail. */
   #failingFor = 0
@@ -19,13 +22,20 @@ export class InstanceNotes {
   #reported: string | undefined
 
   constructor(replica: Pick<ReplicaResource, "notes">, report: (notes: readonly InstanceNote[]) => void) {
+    this.#replica = replica
+    this.#report = report
     this.#timer = setInterval(() => {
       if (this.#failure !== undefined) this.#failingFor += interval
-      const notes = [...this.#failureNotes(), ...(replica.notes?.() ?? [])]
-      const text = JSON.stringify(notes)
-      if (text !== this.#reported) report(notes)
-      this.#reported = text
+      this.reportChanges()
     }, interval).unref()
+  }
+
+  reportChanges(): void {
+    if (this.#isClosed) return
+    const notes = [...this.#failureNotes(), ...(this.#replica.notes?.() ?? [])]
+    const text = JSON.stringify(notes)
+    if (text !== this.#reported) this.#report(notes)
+    this.#reported = text
   }
 
   /** The outcome of the latest attempt to start the instance and make it follow. */
@@ -35,6 +45,7 @@ export class InstanceNotes {
   }
 
   close(): void {
+    this.#isClosed = true
     clearInterval(this.#timer)
   }
 

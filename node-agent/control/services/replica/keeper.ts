@@ -16,7 +16,9 @@ import type { DriverContext, Right } from "../../../resources/context.ts"
 import { driverOf } from "../../../resources/drivers.ts"
 import type { Peer, ReplicaResource, RoleFinding } from "../../../resources/replica.ts"
 import { type Finding, failedCheck, failedIn, failureOf, type Resource } from "../../../resources/resource.ts"
+import { Waits } from "../../../resources/waits.ts"
 import type { ControlEvent } from "../../messages.ts"
+import { HandoverLog } from "./handover-log.ts"
 import { InstanceJobs } from "./instance-jobs.ts"
 import { InstanceNotes } from "./instance-notes.ts"
 import { provenPosition } from "./proven-position.ts"
@@ -48,6 +50,7 @@ export class ReplicaKeeper {
   /** The resource as the service's runner sees it: "running" means that this instance is the primary. */
   readonly primary: Resource
   readonly jobs: InstanceJobs
+  readonly waits: Waits
   readonly #options: KeeperOptions
   readonly #replica: ReplicaResource
   readonly #interval: Millis
@@ -85,7 +88,10 @@ export class ReplicaKeeper {
     this.#interval = config.monitorInterval
     this.#context = context
     this.jobs = this.#createJobs(config)
-    const noted = { notes: () => [...this.jobs.notes, ...(replica.notes?.() ?? [])] }
+    this.waits = replica.waits ?? new Waits(context.log)
+    this.waits.changed = () => this.#notes.reportChanges()
+    const handover = new HandoverLog(context.log)
+    const noted = { notes: () => [...this.waits.notes, ...this.jobs.notes, ...(replica.notes?.() ?? [])] }
     this.#notes = new InstanceNotes(noted, (notes) => this.#report({ kind: "notes", notes }))
     this.#reporter = new InstanceReporter(replica, this.#interval, {
       role: () => this.#role,
@@ -100,7 +106,14 @@ export class ReplicaKeeper {
       monitor: (_epoch, signal) => this.#monitor(signal),
       obstacle: () => replica.obstacle(),
       precheck: () => replica.obstacle(),
-      see: (status) => this.jobs.see(status, context.service),
+      watchExit: (listener) => replica.watchExit?.(listener),
+      see: (status) => {
+        this.jobs.see(status, context.service)
+        handover.see(
+          status.services.find(({ name }) => name === context.service),
+          monotonicNow(),
+        )
+      },
       configure: (next) => replica.configure?.(next),
       close: () => {
         this.#notes.close()
@@ -240,7 +253,9 @@ export class ReplicaKeeper {
       await this.#ensureStarted()
       await this.#waitBefore(right.epoch, signal)
       const needed = this.#waited?.needed
-      const position = needed && (await provenPosition(this.#replica, needed))
+      const position =
+        needed &&
+        (await this.waits.during("the position of the data", () => provenPosition(this.#replica, needed)))
       if (position) this.#report({ kind: "fork", epoch: right.epoch, position })
       void this.#reporter.progress(right.epoch)
       await this.#exclusively((own) => {
@@ -257,7 +272,7 @@ export class ReplicaKeeper {
   /** Sets the nodes to wait for before the instance is promoted (SPEC RS8). */
   async #waitBefore(epoch: string, signal: AbortSignal): Promise<void> {
     for (;;) {
-      const order = await this.#orderOf(epoch, signal)
+      const order = await this.waits.during("the in-sync set", () => this.#orderOf(epoch, signal))
       await this.#exclusively((own) => this.#waitFor(order, own)).catch(failedIn("wait-for"))
       if (signal.aborted) throw new Error("cancelled")
       this.#waiting = order
@@ -343,7 +358,7 @@ export class ReplicaKeeper {
   /** Starts the instance as a replica, unless it is already running. */
   async #ensureStarted(): Promise<void> {
     if (this.#starting !== undefined) return await this.#starting
-    const found = await this.#find()
+    const found = await this.waits.during("the check of the instance", () => this.#find())
     if (found.kind === "replica") return
     await this.#startBy(() => this.#startAfter(found))
   }

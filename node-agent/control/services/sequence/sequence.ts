@@ -31,12 +31,15 @@ export const cancelledByStop = "cancelled by a stop"
 
 /** A program is checked after the addresses that follow it, because its monitor may connect to them. */
 export async function startFrom(
-  { service, runtimeDirectory, members }: Sequence,
+  sequence: Sequence,
   first: number,
   right: Right,
   signal: AbortSignal,
 ): Promise<FailedStart | undefined> {
+  const { service, runtimeDirectory, members } = sequence
   const until = (): AdjustedInstant => rightUntil(runtimeDirectory, service.name, right)
+  const verify = (member: VerifiedResource, mayDefer: boolean): Promise<boolean> =>
+    named(sequence, "first check", member, () => member.verifyStart(right.epoch, signal, mayDefer))
   let unchecked: VerifiedResource | undefined
   const deferred: VerifiedResource[] = []
   for (const [index, member] of members.entries()) {
@@ -45,16 +48,16 @@ export async function startFrom(
     let { resource } = member
     try {
       if (signal.aborted) throw new Error(cancelledByStop)
-      await member.start(right, signal)
+      await named(sequence, "start", member, () => member.start(right, signal))
       if (member.isProgram) unchecked = member
       if (unchecked === undefined || members[index + 1]?.isProgram === false) continue
       resource = unchecked.resource
       const isLast = index === members.length - 1
-      if (!(await unchecked.verifyStart(right.epoch, signal, !isLast))) deferred.push(unchecked)
+      if (!(await verify(unchecked, !isLast))) deferred.push(unchecked)
       if (isLast)
         for (const each of deferred) {
           resource = each.resource
-          await each.verifyStart(right.epoch, signal)
+          await verify(each, false)
         }
     } catch (cause) {
       return { resource, cause, begun: members.slice(0, index + 1) }
@@ -75,7 +78,7 @@ export async function stopAll(sequence: Sequence, epoch: string, demotes = false
     const { resource, isProgram } = member
     if (isStillNeeded(members, member, unstopped)) continue
     if (demotes && resource === replica?.primary) await replica.demote()
-    const stopped = failureOf(member.stop(epoch))
+    const stopped = failureOf(named(sequence, "stop", member, () => member.stop(epoch)))
     const failure = await (replica?.whileStopping(epoch, stopped) ?? stopped)
     const own = failure === undefined ? [] : [`stop of ${resource.config.name}: ${failure}`]
     if (isProgram) own.push(...(await endOperations(sequence, member)))
@@ -95,6 +98,16 @@ export async function endOperations(sequence: Sequence, only?: VerifiedResource)
   for (const member of sequence.members)
     if (left.some(({ resource }) => resource === member.resource.config.name)) member.doubt()
   return left.map(({ action, resource }) => `a ${action} of ${resource} did not finish in time`)
+}
+
+/** In a service with replicas, a slow step is shown beside the waits of its instance (SPEC RS30.1). */
+function named<T>(
+  { replica }: Sequence,
+  step: string,
+  { resource }: VerifiedResource,
+  work: () => Promise<T>,
+): Promise<T> {
+  return replica?.waits.during(`the ${step} of ${resource.config.name}`, work) ?? work()
 }
 
 /** A primary stops before its virtual IPs are removed, so its clients notice immediately (SPEC S34.3). */

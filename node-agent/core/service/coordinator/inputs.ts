@@ -12,6 +12,7 @@ import { ringVersion } from "../../ring/token.ts"
 import { countingChanges, type Derivation, memoized } from "../../step/derived.ts"
 import { timedMoves } from "../../ticket/moving.ts"
 import { awaitedCompanions } from "../clones.ts"
+import { awaitedReplicas } from "../replicas/moves.ts"
 import { timedConditionsOfReplicas } from "../replicas/next-set.ts"
 import { preparations } from "../replicas/preparation.ts"
 import { lastedAt, type TimedCondition } from "../since.ts"
@@ -109,6 +110,7 @@ const lasting: Derivation<ServiceState, readonly TimedCondition[]> = {
       ...condemnedFor(node, now),
       ...timedConditionsOfReplicas(node),
       ...preparations(node),
+      ...awaitedReplicas(node),
       ...timedMoves(node),
       ...awaitedCompanions(node),
       ...unplugged(node),

@@ -30,6 +30,7 @@ import { mayHaveFaults } from "../pointers/reach.ts"
 import { dataElsewhere } from "../replicas/accept-loss.ts"
 import { awaitedPositions } from "../replicas/candidates.ts"
 import { whyLeftToSilentSite } from "../replicas/handover.ts"
+import { awaitedReplicaSite } from "../replicas/moves.ts"
 import { preparationOf } from "../replicas/preparation.ts"
 import { currentAssignment } from "../replicas/sets.ts"
 import { canBeReset } from "../resets/failed-stop.ts"
@@ -121,7 +122,8 @@ export function placementIn(node: ServiceState, service: ServiceConfig, round: R
     return hold({ code: "maintenance" })
   if (reason === undefined) {
     const waits = owner === stuckOn(view, service) ? stuck(node, situation) : undefined
-    return strayFencing(node, situation) ?? waits ?? hold(undefined)
+    const site = awaitedReplicaSite(node, service)
+    return strayFencing(node, situation) ?? waits ?? hold(site && { code: "awaiting-replica", site })
   }
   const first = stopsAfter(node, situation, reason)
   if (first !== undefined) return hold({ code: "stops-after", service: first })

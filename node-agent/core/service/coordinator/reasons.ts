@@ -23,7 +23,7 @@ export type Reason =
     }
   | { readonly code: "fencing" | "needs-confirmation" | "data-elsewhere"; readonly nodes: readonly string[] }
   | { readonly code: "starts-after" | "stops-after"; readonly service: ServiceName }
-  | { readonly code: "active-elsewhere"; readonly site: SiteId }
+  | { readonly code: "active-elsewhere" | "awaiting-replica"; readonly site: SiteId }
   | { readonly code: "awaiting-sites" | "newer-data-possible"; readonly sites: readonly SiteId[] }
   | {
       readonly code: "no-eligible-node" | "conflicting-data" | "no-successor"
@@ -135,6 +135,8 @@ export function reasonText(reason: Reason): string {
       return `stops after ${reason.service}`
     case "active-elsewhere":
       return `active at site ${reason.site}`
+    case "awaiting-replica":
+      return `moves to site ${reason.site} once a replica there is in sync`
     case "awaiting-sites":
       return exclusionText({ code: "awaiting-sites", sites: reason.sites })
     case "newer-data-possible":

@@ -41,7 +41,7 @@ export async function nextStart(instance: Instance): Promise<Settings> {
 /** Returns the settings for a start, once the server can bind its addresses. */
 export async function prepareStart(instance: Instance): Promise<Settings> {
   setUntilRestart(instance, {})
-  const own = await settingsInFiles(instance, consulted)
+  const own = instance.readAhead.take() ?? (await settingsInFiles(instance, consulted))
   const settings = nextSettings(instance, own)
   for (const name of kernelSettingsFor(instance, { ...own, ...settings })) {
     const reason = attempt(() => writeFileSync(pathOf(name), "1"))

@@ -11,6 +11,10 @@ import type { Settings } from "../settings.ts"
 /** Each line is repeated with this prefix, to tell it from one that ALTER SYSTEM writes later. */
 const prefix = "quorumbeat.until_restart_"
 
+export function hasUntilRestart({ settingsText }: Instance): boolean {
+  return settingsText.includes(prefix)
+}
+
 /** Replaces the lines of an earlier call. */
 export function setUntilRestart({ owner, data }: Instance, settings: Settings): void {
   const own = Object.entries(settings).map(([name, value]) => `${name} = ${quoted(value)}`)

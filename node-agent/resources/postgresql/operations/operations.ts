@@ -84,7 +84,9 @@ export class PostgresqlOperations implements Operations {
     const settings = Object.entries(instance.commandLine(await nextStart(instance)))
     const options = settings.flatMap(([name, value]) => ["-c", `${name}=${value}`])
     const single = instance.command("postgres", "--single", "-D", instance.data, ...options, "postgres")
-    await until(signal, () => monotonicNow() < this.#parts.context.rightUntil(right) || undefined)
+    await instance.waits.during("the renewal of the node's leases", () =>
+      until(signal, () => monotonicNow() < this.#parts.context.rightUntil(right) || undefined),
+    )
     instance.write({ phase: "replica" })
     instance.removeReplicaMark()
     try {

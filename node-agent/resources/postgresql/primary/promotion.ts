@@ -44,7 +44,7 @@ import { noteEpoch } from "../standby/timelines.ts"
 import type { Lineage } from "../standby/wal.ts"
 import { until } from "../until.ts"
 import { endRecovery } from "./recovery-end.ts"
-import { hold, untilStandbysHaveAll } from "./waiting.ts"
+import { confirmationBy, hold, untilStandbysHaveAll } from "./waiting.ts"
 
 /**
  * The caller has already put the standbys to wait for into the server's settings (`waitsFor`; SPEC RS8).
@@ -64,11 +64,13 @@ export async function promote(
   const withRight = async (action: () => void): Promise<void> => {
     // On a busy machine the right may lapse briefly, so this waits for its renewal. If none comes, the agent
     // stops the service, which aborts `signal`.
-    await until(signal, () => {
-      if (monotonicNow() >= rightUntil()) return undefined
-      action()
-      return true
-    })
+    await instance.waits.during("the renewal of the node's leases", () =>
+      until(signal, () => {
+        if (monotonicNow() >= rightUntil()) return undefined
+        action()
+        return true
+      }),
+    )
   }
   const checkSettings = async (): Promise<void> => {
     const problems = await instance.within("the check of the settings", signal, () => problemsOf(instance))
@@ -133,9 +135,10 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
     // An operator can configure a service to take no writes while too few standbys are in sync (SPEC RS11.1).
     // The list then includes `missing`, a name that no standby has, so the first write would wait for ever.
     // The agent cancels that wait. That is safe: the epoch is committed locally, the real standbys have it
-    // since step 3, and the commits of clients stay blocked.
-    if (waitsFor.includes(missing)) await write.withdraw()
-    else await write.acknowledged()
+    // since step 3, and the commits of clients stay blocked. A standby that fails now can bring that about
+    // too, so the list is read again.
+    const isHopeless = (): boolean => instance.settings().waitsFor.includes(missing)
+    await instance.waits.during(confirmationBy(waitsFor), () => write.acknowledgedUnless(isHopeless))
     // Only a standby needs the file with the replication password. Here it would only get into backups.
     removePassfile(instance)
   } finally {

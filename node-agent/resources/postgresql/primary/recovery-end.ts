@@ -67,7 +67,7 @@ export async function endRecovery(
   signal: AbortSignal,
 ): Promise<boolean> {
   // `lineage` lists the timelines of the WAL on disk, each with where it begins and ends.
-  const { lineage } = await instance.within("reading the WAL", signal, (own) =>
+  const { lineage } = await instance.within("the scan of the WAL", signal, (own) =>
     instance.wal.read(replay?.replayed ?? 0, own),
   )
   // WAL has disappeared since this node reported its position.

@@ -15,6 +15,7 @@ import { readStat } from "../../../host/programs/processes.ts"
 import type { Instance } from "../instance.ts"
 import { signalPid, signalServer } from "../server.ts"
 import { until } from "../until.ts"
+import { confirmationBy } from "./waiting.ts"
 
 /**
  * Time in ms for the in-sync standbys to confirm the remaining WAL, so that a stalled one cannot hold up the
@@ -35,33 +36,39 @@ const othersTimeout = 200
  */
 export async function shutDownCleanly(instance: Instance, signal: AbortSignal): Promise<void> {
   const { waitsFor } = instance.settings()
-  const senders = await instance.query("SELECT pid, application_name FROM pg_stat_replication")
+  const { waits } = instance
+  const senders = await waits.during("the list of standbys", () =>
+    instance.query("SELECT pid, application_name FROM pg_stat_replication"),
+  )
   const others = senders.filter(([, name = ""]) => !waitsFor.includes(name))
-  const unconfirmed = () =>
-    senders.filter(([pid, name = ""]) => waitsFor.includes(name) && readStat(Number(pid))?.alive === true)
+  // A walsender exits once its standby has confirmed all WAL.
+  const unconfirmed = (): readonly string[] =>
+    senders.flatMap(([pid, name = ""]) =>
+      waitsFor.includes(name) && readStat(Number(pid))?.alive === true ? [name] : [],
+    )
   signalServer(instance.data, "SIGINT")
   const timeout = AbortSignal.timeout(confirmTimeout)
   const grace = AbortSignal.timeout(othersTimeout)
-  await until(signal, () => {
-    // The server has exited or crashed. The check at the end tells which.
-    if (!instance.isRunning) return true
-    // The control file does not show the shutdown checkpoint yet.
-    if (!instance.isComplete) {
-      // The signal is sent on every poll. A walsender whose client does not read blocks again after the first
-      // one, when it tries to tell the client why it exits.
-      if (grace.aborted) for (const [pid] of others) signalPid(instance.data, Number(pid), "SIGTERM")
-      return undefined
-    }
-    // A walsender exits once its standby has confirmed all WAL.
-    const late = unconfirmed().map(([, name]) => name)
-    if (timeout.aborted && late.length > 0)
-      instance.options.printed(`the last writes were not confirmed in time by ${late.join(" and ")}`)
-    return timeout.aborted || late.length === 0 || undefined
-  })
+  const isCheckpointed = (): true | undefined => {
+    // If the server has exited or crashed, the check at the end tells which.
+    if (!instance.isRunning || instance.isComplete) return true
+    // The signal is sent on every poll. A walsender whose client does not read blocks again after the first
+    // one, when it tries to tell the client why it exits.
+    if (grace.aborted) for (const [pid] of others) signalPid(instance.data, Number(pid), "SIGTERM")
+    return undefined
+  }
+  await waits.during("the shutdown checkpoint", () => until(signal, isCheckpointed))
+  const late = (): readonly string[] => (instance.isRunning ? unconfirmed() : [])
+  await waits.during(
+    () => confirmationBy(late()),
+    () => until(signal, () => timeout.aborted || late().length === 0 || undefined),
+  )
+  if (late().length > 0)
+    instance.options.printed(`the last writes were not confirmed in time by ${late().join(" and ")}`)
   // Either the server is gone already, or its shutdown checkpoint is on disk. So an immediate shutdown of the
   // remaining walsenders and the archiver causes no crash recovery.
   signalServer(instance.data, "SIGQUIT")
-  await until(signal, () => !instance.isRunning || undefined)
+  await waits.during("the exit of the server", () => until(signal, () => !instance.isRunning || undefined))
   instance.close()
   if (!instance.isComplete) throw new Error("the server exited without a shutdown checkpoint")
 }

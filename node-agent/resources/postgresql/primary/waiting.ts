@@ -31,8 +31,8 @@ import { until } from "../until.ts"
 const probe = "SELECT pg_logical_emit_message(true, 'quorumbeat', '')"
 
 /**
- * A write that commits locally. It makes each standby reply, and only a reply makes the walsender check
- * whether waiting commits can be released under the reloaded settings.
+ * A write that commits locally, and so flushes all earlier WAL. It makes each standby reply, and only a reply
+ * makes the walsender check whether waiting commits can be released under the reloaded settings.
  */
 const nudge = localTransaction([probe])
 
@@ -161,6 +161,16 @@ export class Write {
     await this.acknowledged()
   }
 
+  /** Waits until the statement has finished, or `isHopeless` says that no standby will release it. */
+  async acknowledgedUnless(isHopeless: () => boolean): Promise<void> {
+    await until(this.#signal, async () => {
+      if (this.#outcome !== undefined || isHopeless()) return true
+      await this.#instance.query(nudge)
+      return this.#outcome
+    })
+    await this.withdraw()
+  }
+
   /** Waits until the statement has finished, and throws the reason if it has failed. */
   async acknowledged(): Promise<void> {
     const { failure } = await until(this.#signal, async () => {
@@ -172,18 +182,36 @@ export class Write {
 }
 
 /**
- * Waits until all synchronous standbys have flushed the WAL up to the current insert LSN. The list is read
- * again in each round, because the cluster may remove a failed standby meanwhile. `missing` is left out,
+ * Waits until all synchronous standbys have flushed the WAL that was written before this call. The list is
+ * read again in each round, because the cluster may remove a failed standby meanwhile. `missing` is left out,
  * because it stands for no node that could be promoted.
+ *
+ * A standby gets only WAL that is flushed here. The insert LSN may be beyond that for a long time, because a
+ * reader can write a record that nothing flushes. So this flushes the WAL, and waits for the flush LSN.
  */
 export async function untilStandbysHaveAll(instance: Instance, signal: AbortSignal): Promise<void> {
-  const [[position = ""] = []] = await instance.query("SELECT pg_current_wal_insert_lsn()")
-  await until(signal, async () => {
+  const awaited = (): readonly string[] => instance.settings().waitsFor.filter((name) => name !== missing)
+  let late = awaited()
+  if (late.length === 0) return
+  await instance.query(nudge)
+  const [[position = ""] = []] = await instance.query("SELECT pg_current_wal_flush_lsn()")
+  const haveAll = async (): Promise<true | undefined> => {
     const rows = await instance.query(
       `SELECT application_name FROM pg_stat_replication WHERE flush_lsn >= ${literal(position)}`,
     )
-    const names = rows.map(([name]) => name)
-    const awaited = instance.settings().waitsFor.filter((replica) => replica !== missing)
-    return awaited.every((replica) => names.includes(replica)) || undefined
-  })
+    late = awaited().filter((replica) => !rows.some(([name]) => name === replica))
+    return late.length === 0 || undefined
+  }
+  await instance.waits.during(
+    () => confirmationBy(late),
+    () => until(signal, haveAll),
+  )
+}
+
+/** The name of a wait for these standbys. Each standby's name begins with that of its node. */
+export function confirmationBy(standbys: readonly string[]): string {
+  const nodes = standbys.filter((name) => name !== missing).map((name) => name.split(" ")[0])
+  return nodes.length === 0
+    ? "the commit of a write"
+    : `the confirmation of all writes by ${nodes.join(" and ")}`
 }

@@ -43,7 +43,9 @@ export function followNobody(instance: Instance): void {
 /** Stops streaming, because WAL that arrived from an old primary after the comparison would go unchecked. */
 export async function stopStreaming(instance: Instance, signal: AbortSignal): Promise<void> {
   instance.change({ source: "" })
-  await until(signal, () => !signalProcess(instance.data, "walreceiver", "SIGTERM") || undefined)
+  await instance.within("the exit of the WAL receiver", signal, (own) =>
+    until(own, () => !signalProcess(instance.data, "walreceiver", "SIGTERM") || undefined),
+  )
 }
 
 /**

@@ -14,6 +14,7 @@ import { assertRoom, NoRoom } from "../data/room.ts"
 import { removeStaged } from "../data/swap.ts"
 import { isMarkedRecoverable, markAsComplete } from "../data/unfinished.ts"
 import type { Instance } from "../instance.ts"
+import type { Session } from "../session.ts"
 import type { Work } from "../work.ts"
 import { type Attempt, copyAll } from "./copying.ts"
 import { compare, prepareConnection, stopStreaming, withPrimary } from "./following.ts"
@@ -99,11 +100,14 @@ export class Rejoining {
     const work = this.#work
     const source = await instance.sourceAt(primary.address)
     if (instance.hasData && instance.isManaged) await stopStreaming(instance, signal)
-    const found = await withPrimary(instance, source, signal, async (session) => {
+    const survey = async (session: Session): Promise<Pick<Attempt, "sizes" | "facts">> => {
       const [[isStandby] = []] = await session.query("SELECT pg_is_in_recovery()")
       if (isStandby !== "f") throw new Error(`the server of ${primary.name} is not a primary`)
       return { sizes: await surveySource(session), facts: (await askPrimary(session)).facts }
-    })
+    }
+    const found = await instance.waits.during(`the list of files on ${primary.name}`, () =>
+      withPrimary(instance, source, signal, survey),
+    )
     // Recovery must not take the leftovers of an earlier attempt for those of this one.
     await removeStaged(instance, work, signal)
     if (instance.hasData) await closePending(instance, work, signal)
@@ -116,7 +120,8 @@ export class Rejoining {
     if (!instance.isRunning) await instance.start(signal)
     const { own, relation } = await compare(instance, attempt.source, signal, async (own, other) => {
       const relation = await relationOf(own, other)
-      if (relation.kind === "diverged") await checkpointSource(other, signal)
+      if (relation.kind === "diverged")
+        await instance.waits.during(`a checkpoint on ${primary.name}`, () => checkpointSource(other, signal))
       return { own: own.facts, relation }
     })
     if (relation.kind === "contained") return await instance.shutDown(signal)

@@ -473,3 +473,15 @@ test("a replica that does not follow is not restarted", async () => {
   await expect.poll(() => keeper.jobs.report.job?.text, { timeout: 50_000 }).toContain("does not follow")
   expect(verbs).toEqual(["start"])
 })
+
+test("[RS30.1] a start that waits for the in-sync set tells the core so", async () => {
+  const { keeper, told } = keeperOf()
+  const stop = new AbortController()
+  const start = keeper.primary.start(right, stop.signal)
+  const notes = () => told.flatMap((each) => (each.kind === "notes" ? [each.notes] : [])).at(-1)
+  await eventually(() => notes()?.[0]?.text === "waiting for the in-sync set")
+  stop.abort()
+  await expect(start).rejects.toThrow("cancelled")
+  expect(notes()).toEqual([])
+  keeper.end()
+})

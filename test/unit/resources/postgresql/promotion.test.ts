@@ -5,6 +5,7 @@ import { join } from "node:path"
 import { expect, onTestFinished, test } from "vitest"
 import type { Instance } from "../../../../node-agent/resources/postgresql/instance.ts"
 import { promote } from "../../../../node-agent/resources/postgresql/primary/promotion.ts"
+import { Waits } from "../../../../node-agent/resources/waits.ts"
 import { adjustedInstant } from "../../../../protocol/units.ts"
 
 test("[H7] a standby is not promoted if the right expires while its WAL is read", async () => {
@@ -19,6 +20,7 @@ test("[H7] a standby is not promoted if the right expires while its WAL is read"
     connect: () => ({ close: () => undefined }),
     query: async (sql: string) => (sql.includes("pg_is_in_recovery") ? [["t"]] : []),
     within: (_: string, signal: AbortSignal, work: (signal: AbortSignal) => unknown) => work(signal),
+    waits: new Waits(() => undefined),
     wal: {
       async read() {
         hasExpired = true
