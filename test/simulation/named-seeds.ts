@@ -26,6 +26,7 @@ export interface NamedSeed {
   readonly isFast?: boolean
   readonly hasChecks?: boolean
   readonly hasSlowCopies?: boolean
+  readonly hasFailingTargets?: boolean
   /** The faults of then: the harsh ones, if not said. With replicas, the seed draws them. */
   readonly table?: FaultTable
 }
@@ -312,8 +313,9 @@ export function replayNamed({
   isFast = false,
   hasChecks = false,
   hasSlowCopies = false,
+  hasFailingTargets = false,
 }: NamedSeed): RunResult {
-  const features = { isAged, hasCosts, isFast, hasChecks, hasSlowCopies }
+  const features = { isAged, hasCosts, isFast, hasChecks, hasSlowCopies, hasFailingTargets }
   return runSeed({
     seed,
     duration: 60_000 * minutes,

@@ -392,6 +392,7 @@ export class ServiceRunner {
       // The lease may have been renewed since the start was refused.
       const isLate = cause instanceof NotBegun || monotonicNow() >= until
       const obstacle = isLate ? tooLate : await obstacleOf(this.#resources, resource)
+      if (!isLate && resource !== this.#replica?.primary) await this.#replica?.awaitSuccessor(signal)
       return { ...(await this.#failedStart(reason, begun)), obstacle }
     }
     this.#activity = "running"

@@ -1,4 +1,4 @@
-/** The stop of a simulated service, resource by resource (SPEC S34). */
+/** The start and stop of a simulated service, resource by resource (SPEC S34). */
 import { isStillNeeded } from "../../../protocol/configuration/stop-times.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
 import { kindOf } from "../../resources/kinds.ts"
@@ -10,9 +10,19 @@ export const stopTroubles = ["hangs", "fails", "lies"] as const
 
 type Trouble = (typeof stopTroubles)[number]
 
+export interface ResourceStart {
+  /** Time in ms until the start ends. */
+  readonly takes: number
+  readonly fails: boolean
+  /** It begins with a write to the primary, and waits until that is acknowledged. */
+  readonly writes?: boolean
+}
+
 export class WorldResources {
   /** By `node:service:resource`. */
   readonly troubles = new Map<string, Trouble>()
+  /** By `node:service`: how the resources after one with replicas start. Otherwise they succeed at once. */
+  readonly laterStarts = new Map<string, readonly ResourceStart[]>()
   readonly #around: Environment
 
   constructor(around: Environment) {

@@ -36,8 +36,14 @@ export class Instance {
   set = "0"
   /** As primary: how much data each replica has confirmed, and when it last responded. */
   readonly confirmed = new Map<NodeId, { readonly length: number; readonly at: number }>()
+  /** As primary: under the latest order that is in effect, another node could take over (SPEC RS42). */
+  hasSuccessor = false
   /** As primary: how much it has acknowledged. */
   #acknowledged = 0
+
+  get acknowledged(): number {
+    return this.#acknowledged
+  }
 
   end(): void {
     this.role = "off"

@@ -6,6 +6,7 @@
  * effect.
  */
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
+import { leavesSuccessor, successorWithin } from "../../core/replicated/in-sync.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import type { InstanceReport, Primary, ReplicaOrder } from "../../core/step/replica.ts"
 import type { Environment } from "../environment.ts"
@@ -161,7 +162,8 @@ export class WorldReplicas {
     })
   }
 
-  #waitFor(host: Host, service: ServiceName, { set, nodes, epoch, missing = 0 }: WaitFor): void {
+  #waitFor(host: Host, service: ServiceName, order: WaitFor): void {
+    const { set, nodes, epoch, missing = 0 } = order
     const instance = this.instance(host.id, service)
     if (!instance.waitFor(set, nodes, missing)) return
     const length = instance.role === "primary" ? lengthOf(instance.data) : 0
@@ -169,6 +171,7 @@ export class WorldReplicas {
       // The primary of this activation has stopped, and only a primary can tell what others have.
       const isOver = instance.epoch === epoch && instance.role !== "primary"
       if (instance.set !== set || isOver) return
+      instance.hasSuccessor = instance.isWith(length) && leavesSuccessor(order)
       if (instance.isWith(length)) this.#tell(host, service, { kind: "in-force", set })
       else this.#around.at(period, look)
     }
@@ -263,6 +266,30 @@ export class WorldReplicas {
       answer()
     }
     look()
+  }
+
+  /** Answers once the primary has acknowledged a further write, or has stopped. */
+  commit(host: Host, service: ServiceName, answer: () => void): void {
+    const instance = this.instance(host.id, service)
+    const length = lengthOf(instance.data)
+    this.#whilePrimary(host, instance, () => instance.acknowledged <= length, answer)
+  }
+
+  /** Stops the primary of a failed start once a replica could take over, or after a timeout (SPEC RS42). */
+  endForSuccessor(host: Host, service: ServiceName, answer: () => void): void {
+    const instance = this.instance(host.id, service)
+    const { life } = instance
+    const latest = this.#around.now() + successorWithin
+    const waits = (): boolean => !instance.hasSuccessor && this.#around.now() < latest
+    this.#whilePrimary(host, instance, waits, () => {
+      if (instance.life === life) instance.end()
+      answer()
+    })
+  }
+
+  #whilePrimary(host: Host, instance: Instance, waits: () => boolean, then: () => void): void {
+    if (instance.role !== "primary" || !waits()) return then()
+    this.#byControl(host, () => this.#whilePrimary(host, instance, waits, then), period)
   }
 
   /** Stops the instance. It always restarts as a replica, whatever its role was (SPEC RS2). */

@@ -72,6 +72,7 @@ export class Faults {
     world.services.clearObstacles()
     world.services.checks.troubles.clear()
     world.services.resources.troubles.clear()
+    world.services.resources.laterStarts.clear()
     const { cuts, unstartable, unpromotable } = world.replicas
     for (const set of [cuts, unstartable, unpromotable]) set.clear()
     this.#edits?.finish(world)

@@ -51,6 +51,30 @@ export function doReplicaFault(world: World, kind: ReplicaFaultKind, pick: Pick)
   }
 }
 
+/** An operator moves the database, or its ticket, to a node on which a later resource is slow or fails. */
+export function moveToFailingTarget(world: World, pick: <T>(from: readonly T[]) => T | undefined): void {
+  const up = [...world.hosts.values()].filter(
+    ({ node, frozen, suspendedAt }) => node && !frozen && suspendedAt === undefined,
+  )
+  const primary = up.find(({ id }) => world.replicas.instance(id, ledger).role === "primary")
+  const target = pick(up.filter((host) => host !== primary))
+  const ticket = primary?.config.services.find(({ name }) => name === ledger)?.ticket
+  if (primary === undefined || target === undefined || ticket === undefined) return
+  const { laterStarts } = world.services.resources
+  const key = `${target.id}:${ledger}`
+  const failing = pick([0, 1, 2])
+  const starts = [0, 1].map((index) => ({
+    takes: pick([5, 300, 2_000]) ?? 0,
+    fails: index === failing,
+    writes: pick([true, false]) === true,
+  }))
+  laterStarts.set(key, starts)
+  world.after(pick([3_000, 20_000]) ?? 0, () => laterStarts.delete(key))
+  if (target.site === primary.site)
+    world.command(primary.id, { kind: "service-move", service: ledger, to: target.id, once: true })
+  else world.command(primary.id, { kind: "ticket-move", ticket, to: siteId(target.site) })
+}
+
 /** The operator has seen that no primary runs and that the agents of all in-sync nodes are down. */
 function acceptLoss(world: World, pick: Pick): void {
   const hosts = [...world.hosts.values()]

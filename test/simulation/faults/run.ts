@@ -19,7 +19,13 @@ import { documentOf, readDocument, type Tables } from "./documents.ts"
 import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
 import { deceivedIn, liarIn, liesWithHonestVotes } from "./liar.ts"
-import { decideAfterEdit, decideIfAsked, moveSharedTicket, takesWrites } from "./replicas.ts"
+import {
+  decideAfterEdit,
+  decideIfAsked,
+  moveSharedTicket,
+  moveToFailingTarget,
+  takesWrites,
+} from "./replicas.ts"
 import { dataFaults, type FaultKind, type FaultTable, quotaFaults, replicaFaults } from "./tables.ts"
 import { describeTopology, drawTopology, type Ledger, withMetro } from "./topology.ts"
 
@@ -48,6 +54,8 @@ export interface RunOptions {
   readonly hasLiar?: boolean
   /** Whether a database also has batch jobs, slow replicas and rejoins that fail; false by default. */
   readonly hasSlowCopies?: boolean
+  /** Whether a database is also moved to nodes on which a step of its start fails; false by default. */
+  readonly hasFailingTargets?: boolean
   /** Whether the machines draw their ages, and nodes ask each other questions; false by default. */
   readonly isAged?: boolean
   /** Whether the seed draws the CPU time of steps; false by default. */
@@ -105,6 +113,7 @@ export function runSeed(options: RunOptions): RunResult {
   const further = seed % 8 === 7 ? "in-order" : seed % 4 === 3 ? "independent" : "none"
   const ofChecks = createRandom(Math.imul(seed, 0x2545f491) ^ 0x3c6ef372)
   const ofCopies = createRandom(Math.imul(seed, 0x27d4eb2f) ^ 0x510e527f)
+  const ofTargets = createRandom(Math.imul(seed, 0x846ca68b) ^ 0x6a09e667)
   const ofStops = createRandom(Math.imul(seed, 0x165667b1) ^ 0x1f83d9ab)
   const ofQuestions = createRandom(Math.imul(seed, 0x7feb352d) ^ 0x5be0cd19)
   const plain = drawTopology(random, further, ledger, options.isFast)
@@ -129,6 +138,8 @@ export function runSeed(options: RunOptions): RunResult {
       faults.next()
       if (liar) liar.lies = world.now % 15_000 < 5000 ? liesWithHonestVotes : []
       if (options.hasSlowCopies && ledger === "replicas" && draw(ofCopies) < 0.3) upsetCopies(world, ofCopies)
+      if (options.hasFailingTargets && ledger === "replicas" && draw(ofTargets) < 0.15)
+        moveToFailingTarget(world, (from) => from[Math.floor(draw(ofTargets) * from.length)])
       if (options.hasDependent && draw(ofStops) < 0.3) upsetStops(world, ofStops)
       if (hasChecks && draw(ofChecks) < 0.4) upsetChecks(world, ofChecks)
     }

@@ -11,6 +11,7 @@ import { waiting } from "./chaos.ts"
 import { hazardSchedules } from "./hazard-schedules.ts"
 import { acceptLoss, ledger, outcome, settled, started } from "./setup.ts"
 import { siteSchedules } from "./site-schedules.ts"
+import { switchoverSchedules } from "./switchover-schedules.ts"
 import { voterSchedules } from "./voter-schedules.ts"
 
 export { runReplicaChaos } from "./chaos.ts"
@@ -234,5 +235,6 @@ export const replicaSchedules = {
   "accepted-once": { layout: "1x3", play: acceptedOnce },
   ...hazardSchedules,
   ...siteSchedules,
+  ...switchoverSchedules,
   ...voterSchedules,
 } satisfies Record<string, Schedule>

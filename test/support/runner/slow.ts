@@ -88,6 +88,7 @@ export const slow: readonly string[] = [
   "simulation/replicas/site-loss",
   "simulation/replicas/staying-in-sync",
   "simulation/replicas/voters",
+  "simulation/replicas/way-back",
   "simulation/ring/added-link",
   "simulation/ring/bystanders",
   "simulation/ring/flapping",

@@ -10,6 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { assert } from "../../../../protocol/assert.ts"
 import type { ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { after, type Millis, type NodeId, type SiteId } from "../../../../protocol/units.ts"
+import { leavesSuccessor, successorWithin } from "../../../core/replicated/in-sync.ts"
 import type { InstanceReport, ReplicaOrder } from "../../../core/step/replica.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
 import type { DriverContext, Right } from "../../../resources/context.ts"
@@ -29,6 +30,9 @@ type WaitFor = ReplicaOrder & { readonly kind: "wait-for" }
 
 /** Delay in ms before a failed action is retried. */
 const retryAfter = 1_000
+
+/** Time in ms between checks of whether a replica can take over. */
+const successorInterval = 10
 
 interface KeeperOptions {
   /** This node's site. */
@@ -225,6 +229,21 @@ export class ReplicaKeeper {
       await Promise.race([ended, sleep(retryAfter, undefined, { ref: false })])
     }
     return ended
+  }
+
+  /**
+   * A later resource has failed to start. Replicas can catch up only from a running primary, so it stays up
+   * for a while if none is ready to take over (SPEC RS42).
+   */
+  async awaitSuccessor(signal: AbortSignal): Promise<void> {
+    if (!this.#isOpen || this.#context.serviceNodes.length < 2) return
+    const deadline = after(monotonicNow(), successorWithin)
+    const isOver = (): boolean =>
+      signal.aborted ||
+      monotonicNow() >= deadline ||
+      (this.#waiting !== undefined && leavesSuccessor(this.#waiting))
+    if (!isOver()) this.#context.log("the start has failed; waiting for a replica that can take over")
+    while (!isOver()) await sleep(successorInterval)
   }
 
   /** Sends outstanding writes to the replicas, unless that takes too long. The runner then stops it. */

@@ -197,9 +197,12 @@ function successorOf(
   needed: Needed,
 ): SiteId | undefined {
   const services = situations.map(({ service }) => service).filter(({ replicas }) => replicas === true)
-  // A handover needs a service that keeps in-sync replicas at other sites (`otherSites`), or one for which
-  // this site has neither the data nor an accepted loss. Otherwise no other site could do better.
-  if (!services.some((each) => each.otherSites !== undefined || lacksData(node, each))) return undefined
+  // A handover needs a service that keeps in-sync replicas at other sites (`otherSites`), one whose
+  // switchover is incomplete, or one for which this site has neither the data nor an accepted loss. Otherwise
+  // no other site could do better.
+  const mayDoBetter = (each: ServiceConfig) =>
+    each.otherSites !== undefined || newestSet(node, each)?.predecessor !== undefined || lacksData(node, each)
+  if (!services.some(mayDoBetter)) return undefined
   const withData = otherSitesOf(node, state.ticket).filter((site) =>
     services.every((each) => newestSet(node, each) !== undefined && hasDataAt(node, each, site)),
   )

@@ -20,6 +20,7 @@
  * - With the setting `alone = "wait"`, writes block while too few replicas are in sync. A failed replica may
  *   then stay in the set as `detached`. While the set lists such a node, the primary acknowledges nothing at
  *   all, so the node misses nothing. Writes resume under a set that drops the node or waits for it again.
+ * - During a switchover, the last primary may stay as detached in the same way (`predecessor.ts`).
  *
  * A set also has a `floor`: a position that all its nodes have reached. A node that is later found below it
  * has lost data, and is not promoted. A position is a primary's *epoch*, which identifies its assignment, and
@@ -49,7 +50,8 @@ import type { ServiceState } from "../state.ts"
 import type { ServiceInView } from "./candidates.ts"
 import { hasNote } from "./instance-notes.ts"
 import { historyOfOpen } from "./marks.ts"
-import { missingReplicas, promotabilityOf, reportedBy } from "./sets.ts"
+import { blockingFor, mayDetachPredecessor } from "./predecessor.ts"
+import { missingReplicas, promotabilityOf, reportedBy, shortfallOf } from "./sets.ts"
 
 /** Time in ms that a flapping replica, or one that was not asked, has to follow before it joins. */
 const steadyFor = millis(5_000)
@@ -74,18 +76,22 @@ export function whileRunning(
   const { service, view, assignment, set } = running
   const { owner, epoch } = assignment
   const reported = reportedBy(view, service, owner)
-  // The primary is silent, so its view of the replicas is stale. Or it is outside the set, because another
-  // node has taken over from it (SPEC RS3.1, RS10.1).
-  if (reported?.primary?.epoch !== epoch || !set.nodes.includes(owner)) return undefined
-  const isOpen = view.phases.get(owner)?.get(service.name)?.phase === "running"
+  // The primary is outside the set, because another node has taken over from it (SPEC RS3.1).
+  if (!set.nodes.includes(owner)) return undefined
+  const isOpen = hasStarted(running)
+  // The primary has not reported yet, or is silent, so its view of the replicas is stale (SPEC RS10.1).
+  if (reported?.primary?.epoch !== epoch) return isOpen ? withoutPredecessor(running) : undefined
   const { primary } = reported
   const { confirming } = primary
   const wasDetached = (member: NodeId) => set.detached?.includes(member) === true
   // The setting `other_sites` makes writes wait for nodes of other sites too. Without it, such a node is in
-  // the set only while the ticket is about to move to its site (SPEC RS21).
+  // the set only while the ticket is about to move to its site, or has just left it (SPEC RS21, RS41).
   const moveTarget = orderedMove(node, service.ticket)
+  const predecessor = awaitedPredecessor(running)
   const isInvited = (member: NodeId) =>
-    mayWaitForOtherSites(node, service) || [node.self.site, moveTarget].includes(siteOf(node, member))
+    member === predecessor ||
+    mayWaitForOtherSites(node, service) ||
+    [node.self.site, moveTarget].includes(siteOf(node, member))
   // A node stays if it keeps up, has not reported data below a position that all in-sync nodes are known to
   // have had (`belowMark`), is at a site that may be in the set, and is not shutting down. A detached node
   // has to qualify like a joining one. It needs no joining step, because nothing was acknowledged without it.
@@ -110,10 +116,17 @@ export function whileRunning(
   // Failed nodes stay as detached, but only as many as are missing before writes can go on
   // (`missingReplicas`, which is 0 without `alone = "wait"`). None becomes detached before the primary is
   // open, because it may lack something that clients will read (SPEC RS9).
-  const detached = set.nodes
+  const needed = set.nodes
     .filter((member) => member !== owner && !waitedFor.includes(member) && (isOpen || wasDetached(member)))
     .filter((member) => !needsFloor && isInvited(member) && mayBeDetached(node, service, member, epoch))
     .slice(0, missingReplicas(service, { nodes: [owner, ...waitedFor] }))
+  // The predecessor stays as detached while it does not keep up, until the service has started (SPEC RS41).
+  const isWayBack = (member: NodeId) =>
+    member === predecessor &&
+    !waitedFor.includes(member) &&
+    (wasDetached(member) || mayDetachPredecessor(node, service, set, primary.fork)) &&
+    !hasLasted(node, blockingFor(node, running, member), now)
+  const detached = set.nodes.filter((member) => needed.includes(member) || isWayBack(member))
   const nodes = set.nodes.filter((member) => [owner, ...waitedFor, ...detached].includes(member))
   // A node leaves, becomes detached or is waited for again. Any join starts over.
   if (nodes.length < set.nodes.length || detached.join() !== (set.detached ?? []).join())
@@ -169,6 +182,28 @@ export function whileRunning(
   // that makes the positions which this primary announces outrank all earlier ones (`marks.ts`).
   const history = historyOfOpen(node, service, set, epoch) ?? set.history
   return set.floor.epoch !== epoch || history !== set.history ? { ...set, floor, history } : undefined
+}
+
+/** Whether all resources of the service have started on the primary's node. */
+function hasStarted({ service, view, assignment }: RunningService): boolean {
+  return view.phases.get(assignment.owner)?.get(service.name)?.phase === "running"
+}
+
+/** The set's predecessor, while its successor is still starting (SPEC RS41). */
+export function awaitedPredecessor(running: RunningService): NodeId | undefined {
+  return hasStarted(running) ? undefined : running.set.predecessor
+}
+
+/**
+ * Drops a detached predecessor, unless writes would be blocked without it too. Clients are waiting by now, so
+ * this is done without the primary's first report, which may take a whole interval (SPEC RS41.3).
+ */
+function withoutPredecessor({ service, set }: RunningService): SetContent | undefined {
+  const { predecessor, detached = [] } = set
+  if (predecessor === undefined || !detached.includes(predecessor) || shortfallOf(service, set) > 0)
+    return undefined
+  const isOther = (id: NodeId) => id !== predecessor
+  return { ...set, nodes: set.nodes.filter(isOther), detached: detached.filter(isOther), joining: [] }
 }
 
 type PrimaryView = NonNullable<ReplicaReport["primary"]>
@@ -241,7 +276,9 @@ export function joinCandidates(
   primary: PrimaryView,
 ): readonly (TimedCondition & { readonly member: NodeId })[] {
   const isInvitedElsewhere = (id: NodeId) =>
-    mayWaitForOtherSites(node, service) && isPresentElsewhere(node, id) && canSiteStoreSet(node, service, id)
+    (mayWaitForOtherSites(node, service) || id === set.predecessor) &&
+    isPresentElsewhere(node, id) &&
+    canSiteStoreSet(node, service, id)
   const outside = service.nodes.filter(
     (id) => !set.nodes.includes(id) && (view.members.includes(id) || isInvitedElsewhere(id)),
   )

@@ -33,8 +33,9 @@
  *
  * - `joining` nodes are already waited for, but may lack earlier writes and are not promoted.
  * - `detached` lists those of `nodes` that do not replicate. The primary is ordered to acknowledge no write
- *   at all while there is one (`instance.ts`), so they miss none. They occur only with `alone = "wait"`, the
- *   setting that blocks writes anyway while too few replicas are in sync.
+ *   at all while there is one (`instance.ts`), so they miss none. They occur with `alone = "wait"`, the
+ *   setting that blocks writes anyway while too few replicas are in sync, and during a switchover.
+ * - `predecessor` is the primary before a switchover, to which the service can return (`predecessor.ts`).
  * - `floor` is a position (a primary's epoch and an offset) that all its nodes have reached.
  * - `history` numbers the lines of the data's descent. It rises when the data may go back on purpose, as
  *   after an accepted loss, so that positions recorded before then no longer bar a promotion (`marks.ts`).
@@ -72,8 +73,16 @@ import {
   type ServiceInView,
 } from "./candidates.ts"
 import { forksAfter } from "./data-checks.ts"
-import { joinCandidates, mayBeDetached, rulesAfter, type SetContent, whileRunning } from "./join-and-leave.ts"
+import {
+  awaitedPredecessor,
+  joinCandidates,
+  mayBeDetached,
+  rulesAfter,
+  type SetContent,
+  whileRunning,
+} from "./join-and-leave.ts"
 import { newHistory } from "./marks.ts"
+import { blockingFor, type Predecessor, predecessorOf } from "./predecessor.ts"
 import { hasLapsed, noPosition, scopeOf } from "./set-scope.ts"
 import { currentAssignment, missingReplicas, noSet, reportedBy, setOf } from "./sets.ts"
 
@@ -128,10 +137,12 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
     // `service remove` reduces the set in the same way as an accepted loss, and marks it as final. A final
     // set counts as lapsed, and only records which node goes on outside the cluster (SPEC RS34).
     const isFinal = assignment === undefined ? record.lossAccepted?.isFinal : undefined
-    // The primary's epoch is recorded for `detachedPredecessor`, which needs it at the next failover.
+    const predecessor = assignment && set && awaitedPredecessor({ ...situation, assignment, set })
+    // The primary's epoch is recorded because the next assignment needs it to keep this primary in the set.
     const waiting = {
       ...(detached.length > 0 && { detached }),
-      ...(service.alone === "wait" && assignment && { epoch: assignment.epoch }),
+      ...(predecessor !== undefined && { predecessor }),
+      ...(assignment && { epoch: assignment.epoch }),
     }
     // An accepted loss starts a new history, so that positions recorded for the lost data no longer apply.
     const history = assignment === undefined ? newHistory(node, service) : (next.history ?? set?.history)
@@ -223,7 +234,8 @@ export function timedConditionsOfReplicas(node: ServiceState): readonly TimedCon
     if (assignment === undefined || set === undefined) return awaitedPositions(node, situation) ?? []
     const primary = reportedBy(view, service, assignment.owner)?.primary
     if (primary?.epoch !== assignment.epoch) return []
-    return joinCandidates(node, { service, view, set }, primary).filter(({ wait }) => wait > 0)
+    const joins = joinCandidates(node, { service, view, set }, primary).filter(({ wait }) => wait > 0)
+    return set.predecessor === undefined ? joins : [...joins, blockingFor(node, situation, set.predecessor)]
   })
 }
 
@@ -255,8 +267,11 @@ export function setForAssignment(
   const valid = hasLapsed(node, service, set) ? undefined : set
   const far = service.otherSites === undefined ? [] : (valid?.nodes.filter(isPresent) ?? [])
   const following = [primary, ...followersOf(node, situation, primary), ...far]
-  const detached = valid && detachedPredecessor(node, situation, valid, primary, following)
-  const nodes = [...new Set([...following, ...(detached ?? [])])]
+  const predecessor = valid && predecessorOf(node, situation, valid, primary)
+  const placed = (place: Predecessor["place"]) => (predecessor?.place === place ? [predecessor.node] : [])
+  const needed = (valid && neededLastPrimary(node, situation, valid, primary, following)) ?? []
+  const detached = [...new Set([...needed, ...placed("detached")])]
+  const nodes = [...new Set([...following, ...detached, ...placed("awaited")])]
   const floor = valid?.floor ?? noPosition
   const number = numberAfter(node, situation, set)
   const history = valid === undefined ? newHistory(node, service) : valid.history
@@ -267,7 +282,8 @@ export function setForAssignment(
     nodes,
     joining: [],
     floor,
-    ...(detached && { detached }),
+    ...(detached.length > 0 && { detached }),
+    ...(predecessor && { predecessor: predecessor.node }),
     ...forksAfter(valid, floor),
     ...scope,
   }
@@ -288,7 +304,7 @@ export function setForAssignment(
  * if the new primary's data has its epoch, because they all came from it. No further write is acknowledged
  * while it is detached (SPEC RS40.2, RS40.3).
  */
-function detachedPredecessor(
+function neededLastPrimary(
   node: ServiceState,
   situation: ServiceInView,
   { nodes: [last], epoch }: InSyncSet,
@@ -296,8 +312,7 @@ function detachedPredecessor(
   following: readonly NodeId[],
 ): readonly NodeId[] | undefined {
   const { service } = situation
-  // There is no other predecessor, or its epoch is unknown. A set records the epoch only with `alone =
-  // "wait"`.
+  // The last primary is the new one, or its epoch is unknown.
   if (last === undefined || last === primary || epoch === undefined) return undefined
   // Without the last primary, too few replicas would be in sync for any write to be acknowledged.
   const isNeeded = missingReplicas(service, { nodes: following.filter((id) => id !== last) }) > 0

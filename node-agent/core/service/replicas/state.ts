@@ -171,6 +171,8 @@ export interface Waits {
    * They miss no acknowledged write all the same, because each counts as `missing` (SPEC RS40).
    */
   readonly detached: readonly NodeId[]
+  /** Those of `nodes` that are joining or leaving. Undefined if there are none. */
+  readonly inTransit?: readonly NodeId[] | undefined
   /** How many more replicas have to be in sync before the primary acknowledges any write. */
   readonly missing: number
   /** What operators were last told about the replicas. */

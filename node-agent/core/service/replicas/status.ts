@@ -34,7 +34,7 @@ import { flawOf, positionText, sourceOf } from "./data-checks.ts"
 import { notesOn } from "./instance-notes.ts"
 import { highestMark } from "./marks.ts"
 import { isEmpty, isOfOtherData } from "./set-scope.ts"
-import { missingReplicas, primaryHere, reportedBy } from "./sets.ts"
+import { primaryHere, reportedBy, shortfallOf } from "./sets.ts"
 import { type SiteLoss, siteLossOf } from "./site-loss.ts"
 import { type Stall, stallOf } from "./site-watch.ts"
 
@@ -103,7 +103,7 @@ export function replicationStatus(
   const newest = newestSet(node, service)
   // A set that was made for other data directories says nothing about the present data.
   const set = isOfOtherData(node, service, newest) ? undefined : newest
-  const missing = set === undefined ? 0 : missingReplicas(service, set)
+  const missing = set === undefined ? 0 : shortfallOf(service, set)
   // The primary is otherwise ready for writes (`isOpen`), but the configuration demands more in-sync
   // replicas.
   const isWaiting = missing > 0 && primaryHere(node, service, record)?.isOpen === true

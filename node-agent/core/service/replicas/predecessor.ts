@@ -1,0 +1,117 @@
+/**
+ * Keeps a way back during a switchover (SPEC RS41). Pure. A primary that was stopped on purpose stays in the
+ * in-sync set as the *predecessor*, until all resources of the service have started on its successor. If the
+ * successor fails or dies before then, the service returns like in any failover.
+ *
+ * The predecessor is an ordinary node of the set, so no write is acknowledged that it lacks. It has to
+ * restart as a replica before it can confirm any, which takes longer than a promotion. If the kind can block
+ * writes, the predecessor is therefore *detached*: the successor starts without waiting for it, and
+ * acknowledges nothing until the predecessor has caught up or left the set. Other kinds wait for it.
+ *
+ * The predecessor is the primary that wrote the epoch of the set's `floor`. The floor rises only once a
+ * successor is running, and from then on no set names a predecessor.
+ */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
+import { defaults } from "../../../../protocol/configuration/profiles.ts"
+import { millis, type NodeId } from "../../../../protocol/units.ts"
+import { reportsStandings } from "../../../../protocol/version.ts"
+import { isStoppedEverywhere } from "../../replicated/apply.ts"
+import { ringVersion } from "../../ring/token.ts"
+import type { InSyncSet, Position } from "../../step/replica.ts"
+import { isDeparting, isPresentElsewhere, newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
+import type { TimedCondition } from "../since.ts"
+import type { ServiceState } from "../state.ts"
+import { dataOn, positionOf, type ServiceInView } from "./candidates.ts"
+
+/** Time in ms for a detached predecessor to restart and catch up, while a resource may have to write. */
+const restartsWithin = millis(5_000)
+
+export interface Predecessor {
+  readonly node: NodeId
+  /** `outside`: it is not in the set, but may join it like a replica at the primary's site. */
+  readonly place: "detached" | "awaited" | "outside"
+}
+
+/** The predecessor in the set that follows `set` when `primary` is assigned, if there is one. */
+export function predecessorOf(
+  node: ServiceState,
+  situation: ServiceInView,
+  set: InSyncSet,
+  primary: NodeId,
+): Predecessor | undefined {
+  const { service } = situation
+  // If a successor has failed, the next one inherits its predecessor.
+  const id = set.predecessor ?? stoppedOnPurpose(node, situation, set)
+  if (id === undefined || id === primary || !service.nodes.includes(id)) return undefined
+  if (!set.nodes.includes(id) || dataOn(node, situation, id) === "lost") return { node: id, place: "outside" }
+  const isLocal = siteOf(node, id) === node.self.site
+  const isHere = isPresent(node, situation, id)
+  // With `other_sites`, writes are to survive the loss of a site from the first one on, so they wait for it.
+  const isDetached =
+    (isLocal || (isHere && service.otherSites === undefined)) &&
+    mayDetachPredecessor(node, service, set, positionOf(node, situation, primary))
+  return { node: id, place: isDetached ? "detached" : isHere ? "awaited" : "outside" }
+}
+
+/** The last primary, if it was running, and neither failed nor vanished. */
+function stoppedOnPurpose(
+  node: ServiceState,
+  { service, record }: ServiceInView,
+  { nodes: [last], epoch, floor }: InSyncSet,
+): NodeId | undefined {
+  if (epoch !== floor.epoch) return undefined
+  if (siteOf(node, last) === node.self.site)
+    return isStoppedEverywhere(record) && record.failed === undefined ? last : undefined
+  const ticket = node.tickets.get(service.ticket)
+  return ticket !== undefined && ticket.releasedEpoch >= ticket.epoch - 1 ? last : undefined
+}
+
+/**
+ * Whether a primary that is promoted at `position` may start without waiting for the predecessor. Clients can
+ * then read all of its data, so the predecessor must have that already. It does if it wrote that data.
+ */
+export function mayDetachPredecessor(
+  node: ServiceState,
+  { resources: [first] }: ServiceConfig,
+  { floor }: InSyncSet,
+  position: Position | undefined,
+): boolean {
+  const canBlockWrites = kindNamedBy(first, node.kinds)?.replicas?.canBlockWrites === true
+  return canBlockWrites && ringVersion(node) >= reportsStandings && position?.epoch === floor.epoch
+}
+
+/**
+ * How long a promoted successor blocks writes for a predecessor that does not catch up. The time is limited,
+ * because a later resource may have to write in order to start.
+ */
+export function blockingFor(node: ServiceState, situation: ServiceInView, id: NodeId): TimedCondition {
+  const { service } = situation
+  const patience = millis(service.patience ?? defaults.patience)
+  const mayFollow = isPresent(node, situation, id) && !isDeparting(node, service, id)
+  return {
+    what: `predecessor:${service.name}`,
+    wait: mayFollow ? millis(Math.max(restartsWithin, patience)) : patience,
+  }
+}
+
+/**
+ * Whether a successor is taking a service over from this node. A departing agent then stays a little longer,
+ * because the members change the set faster while they do not need the witness. No safety depends on it.
+ */
+export function isBeingSucceeded(node: ServiceState): boolean {
+  const { config, ordered, view, self } = node
+  return config.services.some((service) => {
+    const set = service.replicas === true ? newestSet(node, service) : undefined
+    if (set?.predecessor === self.id) return set.nodes.includes(self.id)
+    const isWanted = ordered.services.some(
+      (each) => each.service === service.name && each.wanted === "running",
+    )
+    const isSuccessor = (id: NodeId) => view?.members.includes(id) === true && !view.departing.includes(id)
+    return isWanted && set?.nodes[0] === self.id && set.nodes.slice(1).some(isSuccessor)
+  })
+}
+
+function isPresent(node: ServiceState, { view }: ServiceInView, id: NodeId): boolean {
+  return view.members.includes(id) || isPresentElsewhere(node, id)
+}
