@@ -75,6 +75,7 @@ function targetDies(config: ClusterConfig): string | undefined {
 function secondTarget(config: ClusterConfig): string | undefined {
   const world = beforeSwitchover(config)
   breakPooler(world, [2], 10_000)
+  world.services.resources.laterStarts.set(`3:${ledger}`, [{ takes: 500, fails: false }])
   world.replicas.cuts.add("2>1").add("3>1")
   moveService(world, 2)
   if (!world.runUntil(() => isPromoted(world, 2), 5_000)) return "the target was not promoted"
