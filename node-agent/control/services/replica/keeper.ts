@@ -242,8 +242,9 @@ export class ReplicaKeeper {
       signal.aborted ||
       monotonicNow() >= deadline ||
       (this.#waiting !== undefined && leavesSuccessor(this.#waiting))
-    if (!isOver()) this.#context.log("the start has failed; waiting for a replica that can take over")
-    while (!isOver()) await sleep(successorInterval)
+    await this.waits.during("a replica that can take over", async () => {
+      while (!isOver()) await sleep(successorInterval)
+    })
   }
 
   /** Sends outstanding writes to the replicas, unless that takes too long. The runner then stops it. */
