@@ -4,6 +4,7 @@
  * The postmaster survives that, ends all sessions and runs crash recovery. It comes back as a standby, like
  * every server of the cluster, and the agent promotes it again.
  */
+import { setTimeout as sleep } from "node:timers/promises"
 import { type AdjustedInstant, elapsed } from "../../../../protocol/units.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
 import type { Instance } from "../instance.ts"
@@ -19,6 +20,8 @@ import { limited } from "../verbs.ts"
  */
 const crashesMax = 10
 const calmTime = 30_000
+/** Time in ms between two logins. Each one that is refused costs two processes and a line in the log. */
+const loginPause = 50
 
 export class Crashes {
   readonly #instance: Instance
@@ -58,11 +61,13 @@ export class Crashes {
       hasProgressed: () => activity.hasProgressed(),
       late: () => instance.close(),
     }
-    await limited(limit, signal, (own) =>
-      until(own, async () => {
-        if (instance.pid !== pid) throw new Error("the server exited during its crash recovery")
-        return (await replayIfAnswered(instance)) !== undefined || (await hasRecovered(instance)) || undefined
-      }),
+    const isBack = async (): Promise<true | undefined> => {
+      if (instance.pid !== pid) throw new Error("the server exited during its crash recovery")
+      if ((await replayIfAnswered(instance)) !== undefined || (await hasRecovered(instance))) return true
+      return await sleep(loginPause, undefined)
+    }
+    await instance.waits.during("the crash recovery", () =>
+      limited(limit, signal, (own) => until(own, isBack)),
     )
     crash.at = monotonicNow()
   }
