@@ -72,7 +72,11 @@ export class Archive {
     const data = await this.#unpack(folder)
     const settings = {
       ...{ port, listen_addresses: "", unix_socket_directories: folder, fsync: "off", hot_standby: "off" },
-      ...{ archive_mode: "off", restore_command: `cp ${this.#path("wal")}/%f %p` },
+      ...{
+        archive_mode: "off",
+        max_prepared_transactions: 2,
+        restore_command: `cp ${this.#path("wal")}/%f %p`,
+      },
     }
     const options = Object.entries(settings).map(([name, value]) => `--${name}=${value}`)
     const logFile = join(folder, "server.log")

@@ -7,6 +7,7 @@ import { Child } from "../../support/cluster/child.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import type { Machine } from "../../support/machines/machine.ts"
 import type { Archive } from "./archive.ts"
+import { dataOf } from "./data.ts"
 import { between, pick, primaryOf, replicaOf, type Scene } from "./faults.ts"
 import { ask, open, postgres, program, target } from "./sessions.ts"
 import { statusIsClear } from "./status.ts"
@@ -70,8 +71,7 @@ export class Background {
     await waitFor({ ...timeouts, instead: () => left.join(", ") }, async () => {
       const primary = await primaryOf(this.#scene)
       left = this.#scene.machines.all.flatMap((machine) => {
-        const slots =
-          machine === primary ? [] : readdirSync(join(machine.folder("data"), "15/main/pg_replslot"))
+        const slots = machine === primary ? [] : readdirSync(join(dataOf(machine), "pg_replslot"))
         return slots.flatMap((slot) => (isAgentSlot(slot) ? [] : `${slot} on ${machine.name}`))
       })
       return left.length === 0 || undefined

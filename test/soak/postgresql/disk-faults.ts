@@ -8,6 +8,7 @@ import type { Machine } from "../../support/machines/machine.ts"
 import { serverProcesses } from "../../support/postgresql/machines.ts"
 import { port } from "../../support/postgresql/quorumbeat.ts"
 import { command } from "./commands.ts"
+import { dataOf } from "./data.ts"
 import { anyOf, between, type Fault, pick, primaryOf, replicaOf, type Scene, seconds } from "./faults.ts"
 import { ask, open } from "./sessions.ts"
 import { awaitedBy, continued } from "./site-faults.ts"
@@ -46,7 +47,7 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
   async "data-wiped"(scene) {
     const machine = await anyOf(scene)
     return await whileOff(scene, machine, pick(scene, ["alone", "with all"]), async () => {
-      for (const name of ["15/main", "space"]) empty(join(machine.folder("data"), name))
+      for (const folder of [dataOf(machine), join(machine.folder("data"), "space")]) empty(folder)
     })
   },
   async "rewind-fails"(scene) {
@@ -182,7 +183,7 @@ async function interrupted(
 
 /** Without its primary, the machine has to get back to data that an operator could choose. */
 async function usable(machine: Machine): Promise<void> {
-  const data = join(machine.folder("data"), "15/main")
+  const data = dataOf(machine)
   await sleep(3_000)
   await waitFor({ what: `${machine.name} runs on usable data`, limit: 90_000, interval: 500 }, () => {
     const isWhole = existsSync(join(data, "global/pg_control")) && !existsSync(`${data}.unfinished`)
@@ -191,7 +192,7 @@ async function usable(machine: Machine): Promise<void> {
 }
 
 /** Limits what the server sends to each other machine. Returns the function that ends the limit. */
-function throttle({ machines }: Scene, { name }: Machine): () => void {
+export function throttle({ machines }: Scene, { name }: Machine): () => void {
   const tc = (line: string) => machines.network.run(name, "tc", line.split(" "))
   tc("qdisc add dev eth0 root handle 1: htb")
   for (const [index, { address }] of machines.all.entries()) {

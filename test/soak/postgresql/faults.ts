@@ -2,13 +2,15 @@
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
-import { signalAll } from "../../support/cluster/child.ts"
+import { run, signalAll } from "../../support/cluster/child.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import type { Machine } from "../../support/machines/machine.ts"
 import type { Machines } from "../../support/machines/machines.ts"
-import { postmasterOf, serverProcesses } from "../../support/postgresql/machines.ts"
+import { dataDirectoryOf, postmasterOf, serverProcesses } from "../../support/postgresql/machines.ts"
 import type { QuorumbeatDatabase } from "../../support/postgresql/quorumbeat.ts"
 import type { Watched } from "../../support/postgresql/watched.ts"
+import { version } from "./data.ts"
+import { program } from "./sessions.ts"
 
 export interface Scene {
   readonly machines: Machines
@@ -127,9 +129,8 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   async "promoted-by-hand"(scene) {
     const machine = await replicaOf(scene)
-    const promote = "cd / && pg_ctlcluster 15 main promote"
     try {
-      machine.run("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "sh", "-c", promote)
+      await run([...machine.inside, ...program("pg_ctl", "promote", "-D", dataDirectoryOf(version))])
       return machine.name
     } catch {
       return `${machine.name}, which refused`
@@ -192,7 +193,7 @@ export function pick<T>({ random }: Pick<Scene, "random">, list: readonly T[]): 
 export const between = ({ random }: Pick<Scene, "random">, least: number, most: number): number =>
   Math.round(least + draw(random) * (most - least))
 
-const shuffled = <T>({ random }: Scene, list: readonly T[]): readonly T[] =>
+export const shuffled = <T>({ random }: Pick<Scene, "random">, list: readonly T[]): readonly T[] =>
   list
     .map((each) => ({ each, place: draw(random) }))
     .sort((a, b) => a.place - b.place)

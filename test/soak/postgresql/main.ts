@@ -17,25 +17,37 @@ import { removedRules } from "../../support/removed-rules.ts"
 import { Archive } from "./archive.ts"
 import { Background } from "./background.ts"
 import { commands } from "./commands.ts"
+import { version } from "./data.ts"
 import { diskFaults } from "./disk-faults.ts"
-import { type Fault, faults, pairFaults, pick, primaryOf } from "./faults.ts"
+import { drawn, fullRun } from "./drawing.ts"
+import { type Fault, faults, pairFaults, primaryOf } from "./faults.ts"
 import { siteFaults } from "./site-faults.ts"
 import { type Layout, layouts, type Recovery, Soak } from "./soak.ts"
 import { interceptSteps } from "./steps.ts"
+import { pooler, targetFaults } from "./target-faults.ts"
+import { crashFaults } from "./users/crashes.ts"
+import { habitFaults } from "./users/habits.ts"
+import { admitStorms, createStormRole, stormFaults } from "./users/storms.ts"
+import { subscriptionFaults } from "./users/subscription.ts"
 import { Variation } from "./variation.ts"
+
+/** What every production database meets. A full run has each of them. */
+const everyday = { ...targetFaults, ...habitFaults, ...stormFaults, ...crashFaults, ...subscriptionFaults }
 
 const usage = `Usage: npm run soak:postgresql -- [options]
 
 Needs root, nftables, socat and PostgreSQL 15 (apt-get install nftables socat postgresql-15). Uses only its own networks.
+POSTGRESQL_BIN=DIR selects the programs of another version.
 
-  --minutes=N     how long to inject faults (10)
+  --minutes=N     how long to inject faults (10); from ${fullRun} on, each fault in the second line of --faults is drawn
   --seed=S        seed for the settings and faults (a new one each time)
   --plain         default settings, no archive, and nothing but the clients during a fault
   --layout=NAME   1x3: three machines at one site (the default)
                   1x2: two machines and a witness; --pair means the same
                   2x1, 2x2: two sites with one or two machines each, a witness, and other_sites = "in-sync"
   --round-trip=N  milliseconds from one site to the other and back (10)
-  --faults=LIST   any of ${Object.keys({ ...faults, ...commands, ...diskFaults }).join(", ")};
+  --faults=LIST   any of ${Object.keys({ ...faults, ...commands, ...diskFaults }).join(", ")},
+                  ${Object.keys(everyday).join(", ")};
                   with a witness also ${Object.keys(pairFaults).join(", ")};
                   with two sites also ${Object.keys(siteFaults).join(", ")} (all)
   --once          each fault once, in the order of --faults, instead of random ones for --minutes
@@ -49,10 +61,11 @@ const removable = new Map([
   ["I10", removedRules.deletesBeforeCopy],
 ])
 
-const atTwoSites = { ...faults, ...commands, ...diskFaults, ...pairFaults, ...siteFaults }
+const atOneSite = { ...faults, ...commands, ...diskFaults, ...everyday }
+const atTwoSites = { ...atOneSite, ...pairFaults, ...siteFaults }
 const faultsOf: Readonly<Record<Layout, Readonly<Record<string, Fault>>>> = {
-  "1x3": { ...faults, ...commands, ...diskFaults },
-  "1x2": { ...faults, ...commands, ...diskFaults, ...pairFaults },
+  "1x3": atOneSite,
+  "1x2": { ...atOneSite, ...pairFaults },
   "2x1": atTwoSites,
   "2x2": atTwoSites,
 }
@@ -98,6 +111,7 @@ async function main(): Promise<number> {
   endEverythingAtExit()
   for (const line of describeMachine()) say(line)
   say(`layout     ${layout}${possible === atTwoSites ? `, round trip ${roundTrip} ms` : ""}`)
+  say(`PostgreSQL ${version}`)
   say(`seed       ${seed}\n`)
   const workplace = await createWorkplace("soak", patches)
   interceptSteps(workplace.directory)
@@ -106,10 +120,22 @@ async function main(): Promise<number> {
   const random = createRandom(~seed)
   const variation = archive && new Variation(random, layouts[layout].names, archive.settings)
   if (variation !== undefined) say(`${variation.describe().join("\n")}\n`)
-  const recoveries = new Map<string, Recovery[]>()
+  const recoveries = new Map(chosen.map((name): [string, Recovery[]] => [name, []]))
   let soak: Soak | undefined
   try {
-    soak = await Soak.open({ workplace, profile, layout, roundTrip, random: createRandom(seed), variation })
+    soak = await Soak.open({
+      workplace,
+      profile,
+      layout,
+      roundTrip,
+      random: createRandom(seed),
+      variation,
+      // The stand-in for a pooler has no effect that would need more fencing than the database has.
+      resources: [pooler],
+      serviceKeys: { proof: "gate" },
+      install: admitStorms,
+    })
+    await createStormRole(soak.scene)
     await inTime(archive?.backUp(await primaryOf(soak.scene)))
     const background =
       archive &&
@@ -117,7 +143,11 @@ async function main(): Promise<number> {
       new Background({ ...soak.scene, random }, variation, archive, workplace.directory)
     const names = values.once
       ? (values.faults?.split(",") ?? Object.keys(possible))
-      : drawn(soak, chosen, minutes)
+      : drawn(soak.scene, {
+          chosen,
+          certain: Object.keys(everyday).filter((name) => chosen.includes(name)),
+          minutes,
+        })
     await run(soak, { possible, names, background }, recoveries)
     report(recoveries, soak.acknowledged.length)
     const isWhole = [...recoveries.values()].flat().every(isHarmless)
@@ -133,10 +163,6 @@ async function main(): Promise<number> {
   if (soak !== undefined) say(await soak.lastWords())
   say(`logs: ${workplace.directory}`)
   return 1
-}
-
-function* drawn({ scene }: Soak, chosen: readonly string[], minutes: number): Iterable<string> {
-  for (const end = now() + minutes * 60_000; now() < end; ) yield pick(scene, chosen)
 }
 
 interface Course {
@@ -203,10 +229,12 @@ async function inTime<T>(step: T | Promise<T>): Promise<T> {
 const isHarmless = ({ lost, doubled }: Recovery): boolean => lost.length + doubled.length === 0
 
 function report(recoveries: ReadonlyMap<string, readonly Recovery[]>, acknowledged: number): void {
-  say("\ntime without writes: min / median / p95 / max")
+  say("\ntime without writes: min / median / p95 / max (how often the fault was drawn and completed)")
   const all = [...recoveries.values()].flat()
-  for (const [name, own] of [...recoveries, ["all faults", all] as const])
-    say(`  ${name.padEnd(24)}${formatStatistics(statisticsOf(own.map(({ pause }) => pause)))}`)
+  for (const [name, own] of [...recoveries, ["all faults", all] as const]) {
+    const pauses = own.map(({ pause }) => pause)
+    say(`  ${name.padEnd(24)}${pauses.length === 0 ? "(0 times)" : formatStatistics(statisticsOf(pauses))}`)
+  }
   const lost = all.reduce((count, each) => count + each.lost.length, 0)
   const twice = all.filter(({ doubled }) => doubled.length > 0).length
   say(`\n${acknowledged} writes acknowledged, ${lost} of them lost`)

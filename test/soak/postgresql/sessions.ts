@@ -4,13 +4,14 @@ import { optionsOf, Session } from "../../../node-agent/resources/postgresql/ses
 import type { Machine } from "../../support/machines/machine.ts"
 import { clientSettings } from "../../support/postgresql/connection.ts"
 import { port } from "../../support/postgresql/quorumbeat.ts"
+import { programs } from "../../support/postgresql/version.ts"
 
 export const postgres = ownerOf("/")
 
 /** The command line of one of PostgreSQL's programs, unaffected by the defaults that the soak draws. */
 export function program(name: string, ...parameters: readonly string[]): readonly string[] {
   const environment = ["env", "--chdir=/", `PGOPTIONS=${optionsOf(clientSettings)}`]
-  return asOwner(postgres, [...environment, `/usr/lib/postgresql/15/bin/${name}`, ...parameters])
+  return asOwner(postgres, [...environment, `${programs}/${name}`, ...parameters])
 }
 
 /** The connection string of a machine's server, or of the server whose socket is in this directory. */

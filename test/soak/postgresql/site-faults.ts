@@ -11,6 +11,7 @@ import { reasonOf } from "../../../protocol/result.ts"
 import { now } from "../../support/cluster/waiting.ts"
 import type { Machine } from "../../support/machines/machine.ts"
 import { third } from "../../support/machines/machines.ts"
+import { dataOf } from "./data.ts"
 import { between, type Fault, faults, pairFaults, pick, primaryOf, type Scene, seconds } from "./faults.ts"
 
 /** Time in ms for writes to continue during a fault. */
@@ -145,7 +146,7 @@ async function sitesOf(scene: Scene): Promise<{ primary: Machine; own: string; o
 
 /** The nodes that the server of this machine waits for, by its settings on the disk. */
 export function awaitedBy(machine: Machine): readonly string[] {
-  const text = readFileSync(join(machine.folder("data"), "15/main/postgresql.auto.conf"), "utf8")
+  const text = readFileSync(join(dataOf(machine), "postgresql.auto.conf"), "utf8")
   return (readAgentSettings(text).complete ?? []).map((name) => name.split(" ")[0] ?? "")
 }
 

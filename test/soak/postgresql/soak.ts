@@ -8,6 +8,7 @@ import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
 import { lastWords } from "../../support/cluster/last-words.ts"
 import { now, waitFor } from "../../support/cluster/waiting.ts"
 import type { Workplace } from "../../support/cluster/workplace.ts"
+import type { Machine } from "../../support/machines/machine.ts"
 import { Machines, twoSites } from "../../support/machines/machines.ts"
 import { databaseDisks } from "../../support/postgresql/machines.ts"
 import {
@@ -16,8 +17,10 @@ import {
   QuorumbeatDatabase,
   siteTimings,
 } from "../../support/postgresql/quorumbeat.ts"
+import { binDir } from "../../support/postgresql/version.ts"
 import { Watched } from "../../support/postgresql/watched.ts"
 import { doubled, missing, type Write } from "../../support/postgresql/writes.ts"
+import { dataOf } from "./data.ts"
 import type { Scene } from "./faults.ts"
 import { ask } from "./sessions.ts"
 import type { Variation } from "./variation.ts"
@@ -28,7 +31,13 @@ const recoveryLimit = 120_000
 const interval = 20
 /** Small, so that it fills up. Data that have diverged need room beside the new ones. */
 const diskMegabytes = 1_000
-const settings = { shared_buffers: "16MB", max_wal_size: "96MB", min_wal_size: "32MB", wal_keep_size: "64MB" }
+const settings = {
+  shared_buffers: "16MB",
+  max_wal_size: "96MB",
+  min_wal_size: "32MB",
+  wal_keep_size: "64MB",
+  max_prepared_transactions: "2",
+}
 
 /** Time in ms between two writes of the clients at the sites. */
 const siteInterval = 100
@@ -61,7 +70,7 @@ export const layouts = {
 
 export type Layout = keyof typeof layouts
 
-export interface SoakPlan extends Pick<DatabasePlan, "timings" | "serviceKeys"> {
+export interface SoakPlan extends Pick<DatabasePlan, "timings" | "serviceKeys" | "resources"> {
   readonly workplace: Workplace
   readonly profile: ProfileName
   readonly layout: Layout
@@ -69,6 +78,8 @@ export interface SoakPlan extends Pick<DatabasePlan, "timings" | "serviceKeys"> 
   readonly roundTrip: number
   readonly random: Random
   readonly variation?: Variation | undefined
+  /** Called for each machine before any server runs. */
+  readonly install?: (machine: Machine) => void
 }
 
 export class Soak {
@@ -95,6 +106,7 @@ export class Soak {
     roundTrip,
     random,
     variation,
+    install,
     ...own
   }: SoakPlan): Promise<Soak> {
     const { directory, program } = workplace
@@ -112,11 +124,16 @@ export class Soak {
     }
     const database = await QuorumbeatDatabase.prepare({
       ...plan,
+      ...own,
       settings: { ...settings, ...variation?.settings },
       segmentMegabytes: 1,
+      binDir,
       ...(machines.hasWan ? ofSites : {}),
     })
-    for (const machine of machines.all) variation?.install(machine)
+    for (const machine of machines.all) {
+      variation?.install(machine)
+      install?.(machine)
+    }
     database.cluster.startAgents()
     const primary = await database.inSync(recoveryLimit)
     await variation?.apply(machines.of(primary))
@@ -162,7 +179,7 @@ export class Soak {
     const duration = now() - from
     // Deletes an old primary's saved data, as an operator would after review. Otherwise the disk fills up.
     for (const machine of machines.all)
-      rmSync(join(machine.folder("data"), "15/main.diverged"), { recursive: true, force: true })
+      rmSync(`${dataOf(machine)}.diverged`, { recursive: true, force: true })
     const pause = this.#client.pauseSince(from)
     const fresh = writes.filter(({ acknowledged }) => acknowledged >= this.#checked)
     // The last writes are checked again with the next ones, so that no change of the primary falls in between.

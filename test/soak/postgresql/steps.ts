@@ -12,7 +12,7 @@ PATH=\${PATH#*:}
 read -r machine < /proc/sys/kernel/hostname
 own=\${0%/*}/../machines/$machine/steps
 [ -n "$QUORUMBEAT_OPERATION" ] && read -r step time 2> /dev/null < "$own/plan" || exec setpriv "$@"
-what=$(shift 4; printf %s "$*" | tr -s ' \\n' ' ' | sed 's,/[a-z]*/lib/postgresql/15/,,g' | cut -c 1-70)
+what=$(shift 4; printf %s "$*" | tr -s ' \\n' ' ' | sed 's,/[^ ]*/bin/,,g; s,/var/lib/postgresql/[0-9]*/,,g' | cut -c 1-70)
 printf '%s\\n' "$what" >> "$own/taken"
 find /var/lib/postgresql -name pg_control 2> /dev/null | grep -q . || printf %s "$what" > "$own/bare"
 [ "$(wc -l < "$own/taken")" = "$step" ] || exec setpriv "$@"

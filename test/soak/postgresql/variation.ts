@@ -1,10 +1,10 @@
 /** The non-default settings of one run. They are drawn from its seed. */
 import { appendFileSync } from "node:fs"
-import { join } from "node:path"
 import type { Random } from "../../../node-agent/core/step/random.ts"
 import { settingProblem } from "../../../node-agent/resources/postgresql/description.ts"
 import { literal } from "../../../node-agent/resources/postgresql/session.ts"
 import type { Machine } from "../../support/machines/machine.ts"
+import { configurationOf } from "./data.ts"
 import { between, pick } from "./faults.ts"
 import { ask } from "./sessions.ts"
 
@@ -84,7 +84,7 @@ export class Variation {
     const connections = this.#connections.get(machine.name)
     const all = { ...this.#file, ...(connections === undefined ? {} : { max_connections: `${connections}` }) }
     const lines = Object.entries(all).map(([name, value]) => `${name} = ${literal(value)}\n`)
-    appendFileSync(join(machine.folder("configuration"), "15/main/postgresql.conf"), lines.join(""))
+    appendFileSync(configurationOf(machine, "postgresql.conf"), lines.join(""))
     if (this.hasTablespace) machine.run("install", "--directory", "--owner=postgres", tablespaceDirectory)
   }
 

@@ -26,6 +26,7 @@ export const clientSettings: Readonly<Record<string, string>> = {
   idle_session_timeout: "0",
   idle_in_transaction_session_timeout: "0",
   search_path: "public",
+  role: "none",
 }
 
 export class Connection {

@@ -10,7 +10,8 @@ import { Cluster } from "../cluster/cluster.ts"
 import type { ServicePlan } from "../cluster/cluster-toml.ts"
 import { now, waitFor } from "../cluster/waiting.ts"
 import type { Machines } from "../machines/machines.ts"
-import { dataDirectory, installServers } from "./machines.ts"
+import { dataDirectoryOf, installServers } from "./machines.ts"
+import { versionOf } from "./version.ts"
 
 export const port = 5432
 const service = serviceName("db")
@@ -32,8 +33,12 @@ export interface DatabasePlan {
   readonly timings?: Readonly<Record<string, number>>
   /** More keys of `[[service]]`, for example `{ other_sites: "in-sync" }`. */
   readonly serviceKeys?: ServicePlan["keys"]
+  /** Resources that start after the server, and before its address. */
+  readonly resources?: ServicePlan["resources"]
   /** Size of a WAL segment. Each promotion starts a new one. */
   readonly segmentMegabytes?: number
+  /** The programs of another version than Debian's. */
+  readonly binDir?: string | undefined
 }
 
 /** As the file of a new cluster has them. */
@@ -59,10 +64,10 @@ export class QuorumbeatDatabase {
       ...{ name: "postgresql", sites: machines.sites, machines, hasWitness, hasLedger: false },
       ...{ profile, timings, trace: false, directory, program, services: [databaseService(plan)] },
     })
-    installServers(machines.nodes, port, plan.segmentMegabytes)
+    installServers(machines.nodes, port, plan.segmentMegabytes, plan.binDir)
     for (const machine of machines.nodes)
       appendFileSync(
-        join(machine.folder("configuration"), "15/main/pg_hba.conf"),
+        join(machine.folder("configuration"), `${versionOf(plan.binDir)}/main/pg_hba.conf`),
         "host all all 10.98.0.0/16 trust\n",
       )
     cluster.witness.install(plan.witnessProgram ?? program)
@@ -134,9 +139,23 @@ export class QuorumbeatDatabase {
   }
 }
 
-function databaseService({ machines, settings, serviceKeys }: DatabasePlan): ServicePlan {
-  const server = { kind: "postgresql", name: "data", data: dataDirectory, port, settings }
+function databaseService({
+  machines,
+  settings,
+  serviceKeys,
+  binDir,
+  resources: more = [],
+}: DatabasePlan): ServicePlan {
+  const data = dataDirectoryOf(versionOf(binDir))
+  const server = {
+    kind: "postgresql",
+    name: "data",
+    data,
+    port,
+    settings,
+    ...(binDir && { bin_dir: binDir }),
+  }
   const address = { kind: "ip", name: "address", address: `${QuorumbeatDatabase.address}/24` }
-  const resources = machines.hasWan ? [server] : [server, address]
+  const resources = machines.hasWan ? [server, ...more] : [server, ...more, address]
   return { name: service, keys: { replicas: true, ...serviceKeys }, resources }
 }

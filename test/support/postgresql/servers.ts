@@ -16,11 +16,11 @@ import type { Peer } from "../../../node-agent/resources/replica.ts"
 import type { NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis } from "../../../protocol/units.ts"
 import { contextOf, rightOf, signal } from "../driver-context.ts"
+import { binDir, programs } from "./version.ts"
+
+export { programs }
 
 const port = 5544
-/** `.ci/long` sets it, to run the tests with the newest version. */
-const binDir = process.env.POSTGRESQL_BIN
-export const programs = binDir ?? "/usr/lib/postgresql/15/bin"
 /** The owner of the data. */
 const owner = ownerOf("/")
 

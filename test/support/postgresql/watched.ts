@@ -75,6 +75,12 @@ export class Watched {
     )
   }
 
+  /** The last write of an application, if it was sent after `from` and another machine has acknowledged it. */
+  writtenElsewhere(machine: string, from: number): Write | undefined {
+    const last = this.all().findLast(({ address }) => this.#plan.addresses.includes(address))
+    return last !== undefined && last.sent > from && last.machine !== machine ? last : undefined
+  }
+
   /** No writes until `resume`, so that the servers leave the CPUs to others. */
   suspend(): void {
     this.#client.signal("SIGSTOP")
