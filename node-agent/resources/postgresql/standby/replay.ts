@@ -78,10 +78,13 @@ export async function replayIfAnswered(instance: Instance): Promise<Replay | und
   return await promise.finally(() => clearTimeout(timer))
 }
 
-/** A query on the standby can delay replay for `max_standby_streaming_delay`, which may be unlimited. */
+/**
+ * A query on the standby can delay replay for `max_standby_streaming_delay`, which may be unlimited. A
+ * session that is logging in has no application name yet, and may be the agent's own.
+ */
 export async function endReaders(instance: Instance): Promise<void> {
   const statement = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-    WHERE backend_type = 'client backend' AND application_name <> 'quorumbeat'
+    WHERE backend_type = 'client backend' AND application_name <> 'quorumbeat' AND state <> 'starting'
     AND EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND ${waitsForReader})`
   await instance.query(statement).catch(() => undefined)
 }
