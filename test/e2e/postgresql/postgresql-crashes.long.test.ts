@@ -5,7 +5,17 @@ import { InstanceJobs } from "../../../node-agent/control/services/replica/insta
 import { failedCheck } from "../../../node-agent/resources/resource.ts"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import { rightOf, signal } from "../../support/driver-context.ts"
-import { a1, a2, clientOf, count, first, formPair, patiently, write } from "../../support/postgresql/pair.ts"
+import {
+  a1,
+  a2,
+  clientOf,
+  configure,
+  count,
+  first,
+  formPair,
+  patiently,
+  write,
+} from "../../support/postgresql/pair.ts"
 
 /** A keeper that has a1 as its open primary. `check` returns what the service's monitor would get. */
 async function watchPrimary() {
@@ -82,4 +92,20 @@ it("[PG30] a killed postmaster is no such crash", async () => {
   process.kill(a1.pid, "SIGKILL")
   await expect.poll(() => a1.pid, patiently).toBe(0)
   expect(await check()).toBe("stopped")
+})
+
+it("[PG3] a standby that has missed two promotions within one archived segment gets the data again", async () => {
+  configure(a1, "archive_mode = on", "archive_command = 'true'")
+  await formPair()
+  await a2.resource.stop(signal)
+  await a1.resource.waitFor([], 0, signal)
+  await write(1)
+  for (const epoch of ["0.0.2.1", "0.0.3.1"]) {
+    await a1.resource.stop(signal)
+    await a1.resource.start(signal)
+    await a1.promote(epoch)
+    await write(1)
+  }
+  await a2.join(a1, "0.0.3.1")
+  await expect.poll(() => count(a2), patiently).toBe(3)
 })

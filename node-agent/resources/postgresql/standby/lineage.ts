@@ -13,6 +13,7 @@ import {
   partBefore,
   recordAt,
   type Stretch,
+  switchFilesAfter,
   type WalPart,
 } from "./wal.ts"
 
@@ -100,10 +101,21 @@ export async function relationOf(own: AskedServer, other: AskedServer): Promise<
   const isKnown = ({ timeline, begin }: Stretch): boolean =>
     other.facts.lineage.some((each) => each.timeline === timeline && each.begin === begin)
   if (own.facts.target?.every(isKnown) === false) return { kind: "misled" }
+  if (await lacksSwitchFile(other, end)) return { kind: "too-old" }
   const isForkedThere = other.facts.lineage.some(({ begin }) => begin === end)
   return isForkedThere && (await hasLongRecord(own, end))
     ? { kind: "diverged", from: end }
     : { kind: "contained" }
+}
+
+/**
+ * With archiving, a promotion renames the last segment of the old timeline. After two promotions within one
+ * segment, the server can therefore no longer send the end of the timeline before them (SPEC PG3.4).
+ */
+async function lacksSwitchFile({ read, facts }: AskedServer, position: number): Promise<boolean> {
+  const files = switchFilesAfter(facts.lineage, position, facts.segmentBytes)
+  const parts = await Promise.all(files.map((file) => read({ file, offset: 0, length: 1 })))
+  return parts.some(({ length }) => length === 0)
 }
 
 /**

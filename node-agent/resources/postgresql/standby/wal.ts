@@ -133,6 +133,18 @@ export function filesSince(lineage: Lineage, from: number, segmentBytes: number)
   return files
 }
 
+/**
+ * The files from which a WAL sender reads the end of each earlier timeline after `from`. It takes the copy of
+ * that segment on the next timeline.
+ */
+export function switchFilesAfter(lineage: Lineage, from: number, segmentBytes: number): readonly string[] {
+  return lineage.flatMap(({ begin, end }, index) => {
+    const next = lineage[index + 1]
+    if (next === undefined || end <= Math.max(begin, from) || end % segmentBytes === 0) return []
+    return [segmentFile(next.timeline, Math.floor(end / segmentBytes), segmentBytes)]
+  })
+}
+
 export function historyFile(timeline: number): string {
   return `${hex8(timeline)}.history`
 }
