@@ -11,7 +11,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { elapsed, type Instant, type NodeId, type ServiceName, type SiteId } from "../../../protocol/units.ts"
 import { changesServices, reloadsResources } from "../../../protocol/version.ts"
 import { versionWith } from "../link/session.ts"
-import { isForced, isOffByForce } from "../quorum/force-rules.ts"
+import { isForced } from "../quorum/force-rules.ts"
 import { hasQuorum, stricter } from "../quorum/rights.ts"
 import type { View } from "../quorum/state.ts"
 import { piecesMax, piecesOf } from "../replicated/messages.ts"
@@ -27,6 +27,7 @@ import {
   bringsBackOtherwise,
   isConfirmedFor,
   isOver,
+  possibleOwners,
   refusalOfDroppedOwner,
   refusalOfOldOwners,
 } from "./removed-services.ts"
@@ -288,14 +289,9 @@ export function awaitsStop(node: ChangeState, view: View, { config }: Prepared):
 export function wouldForgetOwner(node: ChangeState, next: ClusterConfig): boolean {
   const { view, peers } = node
   if (view === undefined || !isForced(node)) return false
-  const replaced = replacedServices(node.config, next, node.kinds)
   // A peer that has a newer configuration has stopped what that no longer allows.
   const isLost = (id: NodeId) =>
-    !view.members.includes(id) &&
-    !isOffByForce(node, id) &&
-    (peers.get(id)?.configuration?.version ?? 0) <= node.config.version
-  return node.ordered.services.some(({ service, assignment, unstopped }) => {
-    const owners = assignment === undefined ? unstopped : [assignment.owner, ...unstopped]
-    return replaced.includes(service) && owners.some((id) => isLost(id) && !isConfirmedFor(node, service, id))
-  })
+    !view.members.includes(id) && (peers.get(id)?.configuration?.version ?? 0) <= node.config.version
+  const replaced = replacedServices(node.config, next, node.kinds)
+  return replaced.some((name) => possibleOwners(node, name).some(isLost))
 }

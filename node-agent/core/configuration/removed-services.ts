@@ -3,6 +3,7 @@
  * take them over on their old terms. They may therefore return with different terms only when all sites have
  * the removal, and no offline node can still be running them.
  */
+
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import {
   earliest,
@@ -11,6 +12,7 @@ import {
   type ServiceName,
   type SiteId,
 } from "../../../protocol/units.ts"
+import { isOffByForce } from "../quorum/force-rules.ts"
 import { isStoppedEverywhere } from "../replicated/apply.ts"
 import { isConfirmedOff } from "../replicated/confirmations.ts"
 import type { CommandResult } from "../step/effects.ts"
@@ -91,6 +93,16 @@ export function isConfirmedFor(node: ChangeState, name: ServiceName, id: NodeId)
   const ticket = service === undefined ? undefined : node.tickets.get(service.ticket)
   if (record === undefined || ticket === undefined || node.view?.members.includes(id) === true) return false
   return isConfirmedOff(node.ordered, record, ticket, id)
+}
+
+/** The nodes of this site that may run the service, and are not known to be off. */
+export function possibleOwners(node: ChangeState, name: ServiceName): readonly NodeId[] {
+  const { ordered, config, peers, view } = node
+  const { assignment, unstopped = [], doubt } = ordered.services.find(({ service }) => service === name) ?? {}
+  const able = config.services.find((each) => each.name === name)?.nodes ?? []
+  const absent = able.filter((id) => peers.get(id)?.sameSite && !view?.members.includes(id))
+  const owners = [...(assignment ? [assignment.owner] : []), ...unstopped, ...(doubt ? absent : [])]
+  return owners.filter((id) => !isOffByForce(node, id) && !isConfirmedFor(node, name, id))
 }
 
 export function bringsBackOtherwise(node: ChangeState, next: ClusterConfig): boolean {

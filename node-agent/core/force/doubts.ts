@@ -92,6 +92,27 @@ export function sendDoubts(step: ServiceStep, peer: NodeId): void {
   }
 }
 
+type DoubtedHistory = readonly [service: HighWaterMark["service"], history: number]
+
+/** Names the marks that `sendDoubts` sends, so that the receiver can tell whether it has them all. */
+export function doubtedHistories(node: ServiceState): readonly DoubtedHistory[] {
+  return doubtedServices(node).map(({ name }) => [name, highestHistory(node, name)])
+}
+
+/** Puts the marks of these histories into the record. Returns false if one of them has not arrived. */
+export function storeDoubts(step: ServiceStep, doubted: readonly DoubtedHistory[]): boolean {
+  const { node } = step
+  if (doubted.some(([service, history]) => highestHistory(node, service) < history)) return false
+  const { doubts = [] } = node.durable.state
+  const missing = doubted
+    .filter(
+      ([service, history]) => !doubts.some((mark) => mark.service === service && mark.history >= history),
+    )
+    .flatMap(([service]) => markToSend(node, service) ?? [])
+  if (missing.length > 0) persist(step, { doubts: withDoubts(node.durable.state, missing) })
+  return true
+}
+
 export function doubtedServices(node: ServiceState): readonly ServiceConfig[] {
   if (node.highWater.size === 0) return []
   return node.config.services.filter((service) => service.replicas === true && isDoubted(node, service))

@@ -23,6 +23,7 @@
 
 import { viewStanding, winsTicket } from "../../../protocol/configuration/votes.ts"
 import { elapsed, type Instant } from "../../../protocol/units.ts"
+import { possibleOwners } from "../configuration/removed-services.ts"
 import { decidesAlone } from "../quorum/force-rules.ts"
 import { hasQuorum, votedQuorumUntil } from "../quorum/rights.ts"
 import { beginAct, isDriving, updateView } from "../quorum/view.ts"
@@ -116,6 +117,16 @@ function wouldMisleadWitness(node: ServiceState, now: Instant): boolean {
   })
 }
 
+/**
+ * Whether a service of a ticket that the site has lost may still run here. No voter has seen the forced
+ * epoch, so the next claim could seem to follow an old release, and skip the fencing (SPEC FQ9.2).
+ */
+function mayBeInUse(node: ServiceState, { ticket }: TicketState): boolean {
+  return node.config.services.some(
+    (each) => each.ticket === ticket && possibleOwners(node, each.name).length > 0,
+  )
+}
+
 /** Whether no ticket depends on the force any more. */
 export function hasVotedTickets(step: ServiceStep): boolean {
   const { node, now } = step
@@ -129,7 +140,9 @@ export function hasVotedTickets(step: ServiceStep): boolean {
     // has ended. The witness counts only if it may give this site its vote (`witnessInReach`).
     if (!holdsTicket(node, state, now))
       return (
-        !wantsToClaim(step, state) && hasVoters(node, state, doesWitnessAnswer && witnessInReach(step, state))
+        !wantsToClaim(step, state) &&
+        !mayBeInUse(node, state) &&
+        hasVoters(node, state, doesWitnessAnswer && witnessInReach(step, state))
       )
     // The site holds the ticket, perhaps only by the force. The unexpired votes at the current epoch must be
     // a majority: those of the sites (`votesStatus`) and that of the witness. And a majority must have stored

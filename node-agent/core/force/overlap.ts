@@ -23,13 +23,13 @@ import { sealTo, versionWith } from "../link/session.ts"
 import type { SiteMessage } from "../link/site-messages.ts"
 import { awaitedForce } from "../quorum/force-rules.ts"
 import { hasQuorum } from "../quorum/rights.ts"
-import type { ServiceStep } from "../service/state.ts"
+import type { ServiceState, ServiceStep } from "../service/state.ts"
 import { noteNewsSent } from "../step/force-changes.ts"
 import type { Overlap } from "../step/force-state.ts"
 import { asciiJson } from "../step/json.ts"
 import { report } from "../step/notices.ts"
 import { nameOf, persist, type Step } from "../step/step.ts"
-import { doubtedServices, sendDoubts } from "./doubts.ts"
+import { doubtedHistories, doubtedServices, sendDoubts, storeDoubts } from "./doubts.ts"
 import { exceedForcedEpochs } from "./lapsed-epochs.ts"
 
 /** Raises the alert, unless this agent's recent events have one for that force. Returns whether it is new. */
@@ -89,19 +89,37 @@ export function sendForceNews(step: ServiceStep, peer: NodeId): void {
   const { durable, wall } = step.node
   const { forceNews } = durable.state
   sendDoubts(step, peer)
-  if (forceNews?.to.includes(peer))
-    sendForceMessage(step, peer, { kind: "force-news", news: forceNews.news, wall })
+  if (forceNews?.to.includes(peer)) {
+    const doubted = doubtedHistories(step.node)
+    sendForceMessage(step, peer, { kind: "force-news", news: forceNews.news, wall, doubted })
+  }
   askForOutcome(step, peer)
 }
 
-export function onForceNews(
-  step: ServiceStep,
-  from: NodeId,
-  { news, wall }: SiteMessage & { readonly kind: "force-news" },
-): void {
+type NewsMessage = SiteMessage & { readonly kind: "force-news" }
+
+/** The news is confirmed only once all that it causes is on the disk, so usually when it is repeated. */
+export function onForceNews(step: ServiceStep, from: NodeId, message: NewsMessage): void {
+  judgeNews(step, from, message)
+  if (!storeDoubts(step, message.doubted ?? [])) return
+  const { written, ordered } = step.node.durable
+  if (written >= ordered) sendForceMessage(step, from, { kind: "force-news-heard", id: message.news.id })
+}
+
+/**
+ * Whether the peer has yet to confirm a force of this node, or its lapse. It could still act as if there had
+ * been none, so the operator must not be told that it is back (SPEC FQ19.3).
+ */
+export function isUnawareOfForce({ forced, durable, sessions, self }: ServiceState, peer: NodeId): boolean {
+  if ((versionWith(sessions, peer) ?? forcesQuorum) < forcesQuorum) return false
+  if (forced?.force.anchor === self.id) return forced.unmet.includes(peer)
+  const { pastForce, forceNews } = durable.state
+  return pastForce?.outcome === "lapsed" && forceNews?.to.includes(peer) === true
+}
+
+function judgeNews(step: ServiceStep, from: NodeId, { news, wall }: NewsMessage): void {
   const { node, now } = step
   const { id, site } = news
-  sendForceMessage(step, from, { kind: "force-news-heard", id })
   // The sender has seen the overlap itself.
   if ("detail" in news) {
     raiseOverlap(step, news)

@@ -1,9 +1,11 @@
 /** The peers, the links to them and the other sites, as `quorumbeat status` shows them. Decides nothing. */
+
 import { formatLink, linksOf } from "../../../protocol/configuration/spare-links.ts"
 import type { LinkState } from "../../../protocol/frames/frame.ts"
 import type { HealthEntry } from "../../../protocol/frames/health.ts"
 import { elapsed, type Instant, millis, type SiteId } from "../../../protocol/units.ts"
 import { type FailureForecast, type ServiceForecast, worstOf } from "../../../protocol/verdict.ts"
+import { isUnawareOfForce } from "../../core/force/overlap.ts"
 import { lossShare, stateOf } from "../../core/link/links.ts"
 import { dropsLargeFrames } from "../../core/link/size-probes.ts"
 import { isInStandby } from "../../core/replicated/apply.ts"
@@ -39,7 +41,7 @@ export function peerStatus(node: NodeState, peer: Peer, now: Instant): NodeStatu
   const heard = heardAt === undefined ? undefined : Math.round(elapsed(heardAt, now))
   const window = peer.sameSite ? 3 * probeInterval(node) : node.config.timings.wanSilent
   const recent = heard !== undefined && heard < window
-  const alive = isAlive(node, peer)
+  const alive = isAlive(node, peer) && !isUnawareOfForce(node, peer.node.id)
   return {
     id: peer.node.id,
     name: peer.node.name,

@@ -70,6 +70,60 @@ function isForcedSoon(cluster: ForcedCluster, anchor: number, ...off: readonly n
 }
 
 export const missedChangeCourses = {
+  "[FQ9] a force stays while a lost ticket may still have an owner"() {
+    const cluster = new ForcedCluster([1, 2], "operator")
+    const { world } = cluster
+    const main = ticketName("main")
+    for (const id of [2, 3]) world.cut(id, "@witness")
+    world.command(1, { kind: "ticket-move", ticket: main, to: siteId("south") })
+    need(
+      world.runUntil(() => world.core(1).tickets.get(main)?.releasedEpoch === 1, 20_000),
+      "not released",
+    )
+    cluster.isolate(1)
+    world.cuts.delete("1>@witness")
+    world.cuts.delete("@witness>1")
+    cluster.run(1)
+    cluster.lose(1)
+    world.heal()
+    forced(cluster, 3, 1).give(3, { kind: "service-move", service: ledger, to: nodeId(2) })
+    cluster.run(5)
+    world.kill(2)
+    cluster.give(3, { kind: "maintenance-on", service: undefined, isLocal: true })
+    cluster.run(2)
+    world.freeze(3)
+    cluster.run(6)
+    world.thaw(3)
+    world.witnessUp = true
+    cluster.run(30)
+    need(cluster.status(3).forced !== undefined, "the force has ended although n2 is not fenced")
+    world.powerOff(2)
+    cluster.give(3, { kind: "fence-confirm", node: nodeId(2) })
+    need(
+      world.runUntil(() => cluster.status(3).forced === undefined, 30_000),
+      "the force does not end",
+    )
+    return cluster
+  },
+  "[FQ13] after a lapse, a node is shown as alive only once it has stored the doubts"() {
+    const cluster = promoted(forced(new ForcedCluster([1, 1], "database"), 2, 1), 2)
+    const { world } = cluster
+    const isShown = () => cluster.status(2).peers.every(({ state }) => state === "alive")
+    const hasDoubt = () => (world.host(1).disk?.doubts ?? []).length > 0
+    cluster.reboot(2)
+    cluster.run(5)
+    world.loss = 0.3
+    world.start(1)
+    need(world.runUntil(isShown, 30_000), "n1 is never shown as alive")
+    need(hasDoubt(), "n1 is shown as alive without the doubt in its record")
+    world.loss = 0
+    cluster.isolate(2)
+    cluster.reboot(1)
+    world.witnessUp = true
+    cluster.run(40)
+    need(cluster.owners.length === 0, "promoted without accept-loss")
+    return cluster
+  },
   "[FQ20] a newer configuration waits until a lost owner is fenced"() {
     const cluster = new ForcedCluster([5], "operator")
     const { world, file } = cluster

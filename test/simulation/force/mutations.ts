@@ -284,6 +284,16 @@ export const forceMutations: readonly Mutation[] = [
     "if (view === undefined || !isForced(node)) return false",
     "if (view === undefined || node.self.id > 0) return false",
   ]),
+  missedIn("force-ends-with-owner", "[FQ9] a force stays while a lost ticket may still have an owner", [
+    "force/end.ts",
+    "!mayBeInUse(node, state)",
+    "true",
+  ]),
+  missedIn(
+    "force-news-unstored",
+    "[FQ13] after a lapse, a node is shown as alive only once it has stored the doubts",
+    ["force/overlap.ts", "if (!storeDoubts(step, message.doubted ?? [])) return", ""],
+  ),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",
     "couldCompete(node, deaf)",
