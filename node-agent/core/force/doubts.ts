@@ -20,11 +20,13 @@ import type { HighWaterMark, InSyncSet } from "../step/replica.ts"
 import { persist } from "../step/step.ts"
 import { isPresentElsewhere, newestSet, siteOf } from "../ticket/in-sync-sites.ts"
 
+type SetFilter = (service: ServiceConfig, set: InSyncSet | undefined) => boolean
+
 /** Doubts the sets of the services that may run at the anchor's site. `at` may be later than the force. */
 export function doubtSets(
   step: ServiceStep,
   force: Pick<Force, "anchor" | "at">,
-  isAffected: (service: ServiceConfig, set: InSyncSet | undefined) => boolean = () => true,
+  isAffected: SetFilter = () => true,
 ): void {
   const { node } = step
   // An anchor that was removed may have been at any site.
@@ -71,13 +73,37 @@ const doubtedMax = 16
 export function doubtUnseenForce(step: ServiceStep, force: Force): void {
   const { node } = step
   const { id, anchor, off } = force
-  const { openForce, doubtedForces = [] } = node.durable.state
-  // An abstainer may keep asking, which must not cancel a loss that was accepted since.
-  if (!off.includes(node.self.id) || openForce?.id === id || doubtedForces.includes(id)) return
+  if (!off.includes(node.self.id) || node.durable.state.openForce?.id === id) return
   // The anchor is back, and brings its own marks.
   if (node.view?.members.includes(anchor) || isPresentElsewhere(node, anchor)) return
-  doubtSets(step, force)
-  persist(step, { doubtedForces: [...doubtedForces, id].slice(-doubtedMax) })
+  doubtOnce(step, force)
+}
+
+/**
+ * The anchor's marks count from its own clock and its own sets. If the receiver's set is above them, they would
+ * cause no doubt here, although that set lacks the forced writes (SPEC FQ13.2).
+ */
+export function doubtLaterSets(
+  step: ServiceStep,
+  force: Pick<Force, "id" | "anchor" | "at">,
+  doubted: readonly DoubtedHistory[],
+): void {
+  if (doubted.length === 0) return
+  doubtOnce(step, force, ({ name }, set) =>
+    doubted.some(([service, history]) => service === name && (set?.history ?? 0) >= history),
+  )
+}
+
+/** Questions and news are repeated, which must not cancel a loss that was accepted since. */
+function doubtOnce(
+  step: ServiceStep,
+  force: Pick<Force, "id" | "anchor" | "at">,
+  isAffected?: SetFilter,
+): void {
+  const { doubtedForces = [] } = step.node.durable.state
+  if (doubtedForces.includes(force.id)) return
+  doubtSets(step, force, isAffected)
+  persist(step, { doubtedForces: [...doubtedForces, force.id].slice(-doubtedMax) })
 }
 
 /**

@@ -47,7 +47,7 @@ import {
   votesStatus,
   witnessVoter,
 } from "../ticket/votes.ts"
-import { isDoubted, isSetOf, knownSet } from "./doubts.ts"
+import { doubtedHistories, isDoubted, isSetOf, knownSet, storeDoubts } from "./doubts.ts"
 
 /** The tickets that this site and others may hold. */
 export function sharedTickets(node: ServiceState): readonly TicketState[] {
@@ -167,7 +167,10 @@ export function hasVotedTickets(step: ServiceStep): boolean {
  */
 export function storeOutcome(step: ServiceStep, outcome: ForceOutcome): number | undefined {
   const id = step.node.forced?.force.id
-  return id === undefined ? undefined : persist(step, { beforeForce: undefined, pastForce: { id, outcome } })
+  if (id === undefined) return undefined
+  // A doubt that came as a mark is in no record yet, and this node is about to vote (SPEC FQ10.6).
+  storeDoubts(step, doubtedHistories(step.node))
+  return persist(step, { beforeForce: undefined, pastForce: { id, outcome } })
 }
 
 /**

@@ -75,7 +75,8 @@ export function sendOutcome(step: ServiceStep, to: NodeId, force: Force, past: P
   // The anchor has lost its record, or a later outcome has replaced this one.
   const isForgotten = node.forced?.force.id !== force.id && node.durable.state.pastForce?.id !== force.id
   const written = node.config.services.flatMap((service) => {
-    if (service.replicas !== true || past.outcome !== "lapsed") return []
+    if (service.replicas !== true || past.outcome === "refuted") return []
+    if (past.outcome === "completed") return isDoubted(node, service) ? [service.name] : []
     const set = knownSet(node, service)
     const isUnshared = isLoneAnchor && (set === undefined || isSetOf(step.node, set, force))
     return isForgotten || isUnshared || isDoubted(node, service) ? [service.name] : []

@@ -176,6 +176,10 @@ export function sendNotice(step: ServiceStep, to: NodeId): void {
   const { node, now } = step
   const { forced } = node
   if (forced === undefined || forced.undoneBy !== undefined || forced.storedBy > node.durable.written) return
+  // The survivors take this notice to mean that the force is stored, which a stale sign does not cause.
+  const isStored =
+    forced.force.anchor === node.self.id || node.durable.state.openForce?.id === forced.force.id
+  if (!isStored && !forced.force.off.includes(to)) return
   const age = millis(Math.floor(elapsed(forced.since, now)))
   const sign = { age: forced.sign.age, silence: Math.ceil(anchorSilence(node, now)) }
   sendForceMessage(step, to, { kind: "force", force: forced.force, age, sign })

@@ -29,7 +29,7 @@ import type { Overlap } from "../step/force-state.ts"
 import { asciiJson } from "../step/json.ts"
 import { report } from "../step/notices.ts"
 import { nameOf, persist, type Step } from "../step/step.ts"
-import { doubtedHistories, doubtedServices, sendDoubts, storeDoubts } from "./doubts.ts"
+import { doubtedHistories, doubtedServices, doubtLaterSets, sendDoubts, storeDoubts } from "./doubts.ts"
 import { exceedForcedEpochs } from "./lapsed-epochs.ts"
 
 /** Raises the alert, unless this agent's recent events have one for that force. Returns whether it is new. */
@@ -117,7 +117,7 @@ export function isUnawareOfForce({ forced, durable, sessions, self }: ServiceSta
   return pastForce?.outcome === "lapsed" && forceNews?.to.includes(peer) === true
 }
 
-function judgeNews(step: ServiceStep, from: NodeId, { news, wall }: NewsMessage): void {
+function judgeNews(step: ServiceStep, from: NodeId, { news, wall, doubted = [] }: NewsMessage): void {
   const { node, now } = step
   const { id, site } = news
   // The sender has seen the overlap itself.
@@ -129,6 +129,7 @@ function judgeNews(step: ServiceStep, from: NodeId, { news, wall }: NewsMessage)
   // turned into ages with the sender's own clock (`wall`), so the two nodes' clocks need not agree.
   const { pastForce } = node.durable.state
   exceedForcedEpochs(step, site, news.until)
+  doubtLaterSets(step, { id, anchor: from, at: news.from }, doubted)
   // A force is `refuted` if a named node turned out to be running. A record of that is no sign that this node
   // obeyed the force.
   const hasYielded = node.forced?.force.id === id || (pastForce?.id === id && pastForce.outcome !== "refuted")

@@ -16,6 +16,7 @@ export function forceWarning({ node, services }: NodeStatus, off: readonly strin
     `${node.name} may have missed orders and configuration changes. A service that was stopped while it was away starts again.`,
     `You assert that no node was added or removed while ${node.name} was away, and that no service got other nodes, another proof or another ticket.`,
     "If the ring key was rotated meanwhile, copy the newest one here first.",
+    `Check the date and time on ${node.name} too. Its clock must not be behind theirs, because it orders this force after what ${node.name} has missed.`,
     ...services
       .filter(({ replicas }) => replicas !== undefined)
       .map(

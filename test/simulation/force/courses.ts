@@ -8,6 +8,7 @@ import { install, cluster as siteOfSize } from "../../support/configurations.ts"
 import { selfLease } from "../../support/layouts.ts"
 import { ledger } from "../replicas/setup.ts"
 import { Broken, forced, need, promoted, takenBack } from "./course-steps.ts"
+import { handingOverCourses } from "./handing-over.ts"
 import { missedChangeCourses } from "./missed-changes.ts"
 import { removedAnchorCourses } from "./removed-anchor.ts"
 import { rivalCourses } from "./rivals.ts"
@@ -431,6 +432,7 @@ export const courses = {
   "[FQ14] nodes that lack the vote of an abstaining site can be forced": () =>
     takenBack(forced(returnedBesideAbstainer(), 2, 4)),
   ...missedChangeCourses,
+  ...handingOverCourses,
   ...removedAnchorCourses,
   ...rivalCourses,
 } satisfies Record<string, () => ForcedCluster>

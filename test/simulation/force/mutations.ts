@@ -22,9 +22,9 @@ function without(
 function missedIn(
   name: string,
   course: Course,
-  [file, find, replace]: readonly [string, string, string],
+  ...edits: readonly (readonly [file: string, find: string, replace: string])[]
 ): Mutation {
-  const patches = [patch(`node-agent/core/${file}`, find, replace)]
+  const patches = edits.map(([file, find, replace]) => patch(`node-agent/core/${file}`, find, replace))
   return { name, rule: course, patches, shown: { by: "course", course } }
 }
 
@@ -293,6 +293,22 @@ export const forceMutations: readonly Mutation[] = [
     "force-news-unstored",
     "[FQ13] after a lapse, a node is shown as alive only once it has stored the doubts",
     ["force/overlap.ts", "if (!storeDoubts(step, message.doubted ?? [])) return", ""],
+  ),
+  missedIn("force-later-history", "[FQ13] a later history of the returning nodes is doubted too", [
+    "force/doubts.ts",
+    "if (doubted.length === 0) return",
+    "if (doubted.length >= 0) return",
+  ]),
+  missedIn("force-notice-unstored", "[FQ14] a node answers the anchor only once it has stored the force", [
+    "force/notices.ts",
+    "if (!isStored && !forced.force.off.includes(to)) return",
+    "",
+  ]),
+  missedIn(
+    "force-ends-without-doubt",
+    "[FQ10] a force that ends in doubt leaves the doubt in each voter's record",
+    ["force/end.ts", "storeDoubts(step, doubtedHistories(step.node))", ""],
+    ["force/lost-anchor.ts", "return isDoubted(node, service) ? [service.name] : []", "return []"],
   ),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",

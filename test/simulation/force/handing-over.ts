@@ -1,0 +1,67 @@
+/** Courses in which the returning nodes must store what the force has done before they vote again. */
+
+import { ledger } from "../replicas/setup.ts"
+import { forced, need, promoted } from "./course-steps.ts"
+import { ForcedCluster } from "./troubles.ts"
+
+export const handingOverCourses = {
+  "[FQ13] a later history of the returning nodes is doubted too"() {
+    const cluster = new ForcedCluster([3], "database")
+    const { world } = cluster
+    cluster.lose(3)
+    world.powerOff(1, 2)
+    world.wipe(1, ledger)
+    world.loseWrites(world.host(2), ledger, 50)
+    world.start(1, 2)
+    cluster.run(15)
+    promoted(cluster, 2).world.powerOff(1, 2)
+    world.host(3).wallOffset = -3_600_000
+    world.start(3)
+    promoted(forced(cluster, 3, 1, 2), 3).reboot(3)
+    cluster.run(5)
+    world.start(1, 2)
+    cluster.run(30)
+    need(cluster.owners.length === 0, "promoted without accept-loss")
+    return cluster
+  },
+  "[FQ14] a node answers the anchor only once it has stored the force"() {
+    const cluster = forced(new ForcedCluster([1, 2]), 3, 1)
+    const { world } = cluster
+    world.cut(2, 3)
+    cluster.run(3)
+    // The anchor's handshake reaches n1, but its notices are lost.
+    const { network } = world
+    const send = network.send.bind(network)
+    network.send = (from, sent, ...rest) =>
+      from.id === 3 && sent.to === 1 && sent.bytes.length > 180 ? undefined : send(from, sent, ...rest)
+    world.start(1)
+    const isShown = () => cluster.status(3).peers.some(({ id, state }) => id === 1 && state === "alive")
+    need(!world.runUntil(isShown, 5_000), "n1 is shown as alive without the force in its record")
+    network.send = send
+    need(world.runUntil(isShown, 5_000), "n1 is never shown as alive")
+    return cluster
+  },
+  "[FQ10] a force that ends in doubt leaves the doubt in each voter's record"() {
+    const cluster = new ForcedCluster([1, 3], "database")
+    const { world } = cluster
+    forced(cluster, 4, 1).isolate(4)
+    cluster.run(3)
+    promoted(cluster, 4).lose(4)
+    world.heal()
+    cluster.run(15)
+    forced(cluster, 3, 1, 4)
+    const { marks } = world.host(1)
+    world.start(1)
+    const hasEnded = () =>
+      world.host(1).disk?.pastForce?.outcome === "completed" && !world.host(1).disk?.openForce
+    need(world.runUntil(hasEnded, 40_000), "the force does not end")
+    world.powerOff(1, 2, 3)
+    // Nothing waits for a write of `marks.json`.
+    world.host(1).marks = marks
+    world.witnessUp = true
+    world.start(1)
+    cluster.run(50)
+    need(cluster.owners.length === 0, "promoted without accept-loss")
+    return cluster
+  },
+}
