@@ -166,8 +166,12 @@ function refuseNow(config: ClusterConfig, node: NodeConfig, status: NodeStatus):
 }
 
 /** A primary that runs hands its data over when it moves. */
-function refuseLastCopy(node: NodeConfig, { services }: NodeStatus): void {
-  for (const { name, replicas = [], state } of services) {
+export function refuseLastCopy(node: NodeConfig, { services }: NodeStatus): void {
+  for (const { name, replicas = [], state, forked_on } of services) {
+    if (forked_on === node.name)
+      throw failure(
+        `${node.name} may have the only copy of what was written to ${name} under a forced quorum: start it and keep its data, or give those writes up, with quorumbeat service accept-loss ${name} NODE`,
+      )
     const [only, ...others] = replicas.filter((each) => each.in_sync)
     if (state !== "running" && only?.node === node.name && others.length === 0)
       throw failure(

@@ -41,6 +41,7 @@ import { versionWith } from "../link/session.ts"
 import { awaitedForce, coldWait, isForced, yieldsTicket } from "../quorum/force-rules.ts"
 import { hasQuorum } from "../quorum/rights.ts"
 import { enterGather } from "../ring/membership.ts"
+import { awaitRightsOf } from "../ring/old-leases.ts"
 import { setPeer } from "../ring/peers.ts"
 import { giveUp, isFollowed } from "../service/activations.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
@@ -217,6 +218,7 @@ export function onNotice(step: ServiceStep, from: NodeId, notice: Notice): void 
   // An answer that comes too late completes nothing, even if this agent has stalled and not given up yet.
   if (!uninformed.includes(from) || elapsed(node.forced?.since ?? now, now) >= anchorSilenceMax) return
   updateHeld(node, { uninformed: uninformed.filter((id) => id !== from) })
+  if (node.peers.get(from)?.sameSite === true) awaitRightsOf(step, from, `force.${force.id}.${from}`)
   // Each node is now either off or obeys, so the next membership is forced.
   if (uninformed.length === 1) enterGather(step, "quorum-forced", undefined)
 }
@@ -301,6 +303,8 @@ export function obey(step: ServiceStep, force: Force, since: Instant): void {
   // that was accepted meanwhile has begun a later history, which the doubt does not affect.
   const isReplaced = replaced === undefined ? lost !== force.anchor : replaced.id !== force.id
   if (lost !== undefined && isReplaced) doubtSets(step, { anchor: lost, at: (replaced ?? force).at })
+  // The new force may lapse before it has raised any epoch, and the earlier one is forgotten by then.
+  if (replaced !== undefined && isReplaced) exceedForcedEpochs(step, replaced.site, replaced.at)
   hold(step, force, since)
   // The notice may have come through another node, whose join names this one. The anchor's ring then waits
   // for this node, so a session with the anchor is due at once.

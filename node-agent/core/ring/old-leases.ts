@@ -114,6 +114,11 @@ export function leaseOfRing(
   return { key, members, end: after(lastHandling, millis(leaseStretched)) }
 }
 
+/** The peer has just left a ring that this node may not have been in, and keeps its rights for up to L'. */
+export function awaitRightsOf({ node, now }: RingStep, peer: NodeId, key: string): void {
+  node.oldLeases = [...stillRunning(node.oldLeases, now), leaseOfRing(key, [peer], now, node.leaseStretched)]
+}
+
 /** Adds the old leases that other members reported. Returns when the new membership may act (SPEC L7). */
 export function adoptOldLeases(
   { node, now }: RingStep,

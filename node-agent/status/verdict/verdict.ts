@@ -250,9 +250,9 @@ function adviceAmongReachable({ witness }: StatusAnswer["status"], doubted: Serv
 function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | undefined {
   const { name, state, reason_code, failures, unable = [], awaited_sites, needs_decision } = service
   if (status.forced?.here === true && service.excluded?.some(({ code }) => code === "not-in-sync"))
-    return remedy`Bring the other nodes back, or give up the writes that only they have: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
+    return remedy`Only the absent nodes can tell whether they have later writes. Bring them back, or compare the copies and choose one: ${command(`quorumbeat service accept-loss ${name} NODE`)}`
   if (service.forked_on !== undefined)
-    return remedy`${service.forked_on} may have taken writes under a forced quorum that ended early. Choose whose data to keep: ${command(`quorumbeat service accept-loss ${name} NODE --yes`)}`
+    return remedy`${service.forked_on} may have taken writes under a forced quorum that ended early. Compare the copies, and choose whose data to keep: ${command(`quorumbeat service accept-loss ${name} NODE`)}`
   if (needs_decision === true)
     return remedy`Too many voters have lost their state to tell which node has all writes. ${decision(name)}`
   if (awaited_sites !== undefined) {

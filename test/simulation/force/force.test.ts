@@ -1,6 +1,7 @@
 /** `quorum force` in the simulator. `npm run simulate -- --emergencies` draws more cases. */
 
 import { describe, expect, test } from "vitest"
+import { refuseLastCopy } from "../../../node-agent/cli/operator/remove-node.ts"
 import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
@@ -94,7 +95,11 @@ test("[FQ8] after a lapse, the returning node's older data is not promoted", () 
   run.bringBack()
   run.world.run(30_000)
   expect(run.world.active("ledger")).toEqual([])
-  expect(status(run.world, 1).services[0]?.forked_on).toBe("n2")
+  const [service] = status(run.world, 1).services
+  expect(service?.forked_on).toBe("n2")
+  expect(service?.reason).toContain("n1 may lack writes that were made while quorum was forced on n2")
+  const { self } = run.world.core(2)
+  expect(() => refuseLastCopy(self, status(run.world, 1))).toThrow(/^n2 may have the only copy/)
 })
 
 test("[FQ8] after a lapse no copy is shown as in sync, and either site's data can be chosen", () => {

@@ -5,6 +5,43 @@ import { forced, need, promoted } from "./course-steps.ts"
 import { ForcedCluster } from "./troubles.ts"
 
 export const handingOverCourses = {
+  "[FQ8] after a lapse, the status tells the forced node's data from the others'"() {
+    const cluster = promoted(forced(new ForcedCluster([2], "database"), 2, 1), 2)
+    cluster.reboot(2)
+    cluster.run(5)
+    cluster.world.start(1)
+    cluster.run(15)
+    const { reason = "" } = cluster.status(1).services[0] ?? {}
+    need(/n1 may lack writes that .*n2 has the data of a forced quorum/.test(reason), reason)
+    return cluster
+  },
+  "[FQ15] a force waits for the leases of a survivor that had quorum meanwhile"() {
+    const cluster = new ForcedCluster([1, 3])
+    const { world } = cluster
+    cluster.lose(1)
+    cluster.run(10)
+    cluster.isolate(4)
+    need(cluster.force(4, 1)?.kind === "done", "refused")
+    world.witnessUp = true
+    need(cluster.runsWithin(18), "n2 and n3 do not continue")
+    cluster.run(0.5)
+    // The link works one way at a time, so the notices pass, and no common ring forms.
+    for (const id of [2, 3]) world.cuts.delete(`4>${id}`)
+    need(
+      world.runUntil(() => [2, 3].every((id) => world.core(id).forced !== undefined), 3_000),
+      "no notice",
+    )
+    cluster.isolate(4)
+    for (const id of [2, 3]) world.cuts.delete(`${id}>4`)
+    need(
+      world.runUntil(() => world.core(4).forced?.uninformed.length === 0, 3_000),
+      "no answer",
+    )
+    cluster.isolate(4)
+    cluster.run(5)
+    need(`${cluster.owners}` === "4", `the service runs on ${cluster.owners}`)
+    return cluster
+  },
   "[FQ13] a later history of the returning nodes is doubted too"() {
     const cluster = new ForcedCluster([3], "database")
     const { world } = cluster

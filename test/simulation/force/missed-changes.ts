@@ -34,9 +34,9 @@ function movedToNorth(...away: readonly number[]): ForcedCluster {
 
 /**
  * North releases the ticket and fails before south has it. South is forced, and n3 gets a service that needs
- * fencing. In `lapse`, n3's agent dies and n4 reboots. Then north gets the ticket without having heard a heartbeat.
+ * fencing.
  */
-function afterRelease(lapse: (cluster: ForcedCluster) => void): ForcedCluster {
+function forcedAfterRelease(): ForcedCluster {
   const cluster = new ForcedCluster([2, 2], "operator")
   const { world } = cluster
   const main = ticketName("main")
@@ -52,6 +52,13 @@ function afterRelease(lapse: (cluster: ForcedCluster) => void): ForcedCluster {
   need(forced(cluster, 4, 1, 2).runsWithin(10), "the force did not start the service")
   cluster.give(4, { kind: "service-move", service: ledger, to: nodeId(3) })
   cluster.run(10)
+  return cluster
+}
+
+/** In `lapse`, n3's agent dies and n4 reboots. Then north gets the ticket without having heard a heartbeat. */
+function afterRelease(lapse: (cluster: ForcedCluster) => void): ForcedCluster {
+  const cluster = forcedAfterRelease()
+  const { world } = cluster
   lapse(cluster)
   cluster.isolate(4)
   world.witnessUp = true
@@ -327,6 +334,30 @@ export const missedChangeCourses = {
       cluster.world.start(1, 2)
       cluster.run(0.05)
     }),
+  "[FQ8] nor does it after a force that replaced the first one, and lapsed"() {
+    const cluster = forcedAfterRelease()
+    const { world } = cluster
+    world.start(1)
+    const isShown = () => cluster.status(4).peers.some(({ id, state }) => id === 1 && state === "alive")
+    need(world.runUntil(isShown, 5_000), "n1 does not yield")
+    cluster.isolate(1)
+    world.services.stopFailing.add(`3:${ledger}`)
+    world.powerOff(4)
+    cluster.run(3)
+    world.heal()
+    cluster.run(8)
+    world.cut(1, 3)
+    need(cluster.force(1, 2, 4)?.kind === "done", "refused")
+    cluster.run(2)
+    cluster.reboot(1)
+    cluster.run(5)
+    world.witnessUp = true
+    cluster.run(45)
+    cluster.give(1, { kind: "fence-confirm", node: nodeId(2) })
+    cluster.run(15)
+    need(cluster.status(1).services[0]?.state === "blocked", "north does not wait for the fencing of n3")
+    return cluster
+  },
   "[FQ10] a reinstalled anchor does not vouch that nothing was written"() {
     const cluster = forced(new ForcedCluster([2, 1], "database"), 3, 2)
     const { world } = cluster

@@ -310,6 +310,20 @@ export const forceMutations: readonly Mutation[] = [
     ["force/end.ts", "storeDoubts(step, doubtedHistories(step.node))", ""],
     ["force/lost-anchor.ts", "return isDoubted(node, service) ? [service.name] : []", "return []"],
   ),
+  missedIn(
+    "force-beside-lease",
+    "[FQ15] a force waits for the leases of a survivor that had quorum meanwhile",
+    [
+      "force/notices.ts",
+      "if (node.peers.get(from)?.sameSite === true) awaitRightsOf",
+      "if (node.peers.get(from) === undefined) awaitRightsOf",
+    ],
+  ),
+  missedIn(
+    "force-replaced-epochs",
+    "[FQ8] nor does it after a force that replaced the first one, and lapsed",
+    ["force/notices.ts", "exceedForcedEpochs(step, replaced.site, replaced.at)", "void replaced"],
+  ),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",
     "couldCompete(node, deaf)",

@@ -78,7 +78,10 @@ export const removedAnchorCourses = {
   "[FQ18] another site waits for it too": () => takenBack(forcedAfterRemoval([2, 2], "gate")),
   "[FQ18] its writes are given up only by an accepted loss"() {
     const cluster = forcedAfterRemoval([3], "database")
-    need(JSON.stringify(cluster.status(1)).includes("while quorum was forced on 3"), "no reason is given")
+    need(
+      JSON.stringify(cluster.status(1)).includes("while quorum was forced on removed node 3"),
+      "no reason is given",
+    )
     // The oracle would take the set on the removed node's disk for that of the site.
     cluster.world.loseDisk(3)
     return promoted(cluster, 1)

@@ -64,8 +64,10 @@ export type DataFlaw =
   | { readonly code: "no-data" | "other-database" | "data-lost" }
   | {
       readonly code: "rolled-back"
-      /** The mark is only a doubt: this node may have acknowledged writes under a force (SPEC FQ10.2). */
-      readonly lostAnchor?: string
+      /** The mark comes from a force, under which this node may have acknowledged writes (SPEC FQ8.2, FQ10.2). */
+      readonly forcedOn?: string
+      /** The data reaches that mark, but may lack what the other side wrote. */
+      readonly hasForcedWrites?: boolean
       readonly position: string
       readonly mark: string
       readonly source: string
@@ -193,8 +195,10 @@ function exclusionText(exclusion: Exclusion): string {
     case "at-threshold":
       return `has reached the migration threshold (quorumbeat service cleanup ${exclusion.service})`
     case "rolled-back":
-      if (exclusion.lostAnchor !== undefined)
-        return `may lack writes that were made while quorum was forced on ${exclusion.lostAnchor}`
+      if (exclusion.hasForcedWrites === true)
+        return "has the data of a forced quorum that ended early, and may lack what others wrote"
+      if (exclusion.forcedOn !== undefined)
+        return `may lack writes that were made while quorum was forced on ${exclusion.forcedOn}`
       return `has lost some of its data (it ends at ${exclusion.position}; ${exclusion.source} remembers ${exclusion.mark})`
     case "anti-affinity":
       return `has ${exclusion.service} (${asides.apart})`

@@ -26,10 +26,11 @@
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
+import type { NodeId } from "../../../../protocol/units.ts"
+import { epochLeap } from "../../quorum/force-rules.ts"
 import { compareActivations } from "../../replicated/activation-epoch.ts"
 import { comparePositions, reaches } from "../../replicated/in-sync.ts"
-import type { InSyncSet, KnownMark, Position } from "../../step/replica.ts"
-import { nameOf } from "../../step/step.ts"
+import type { HighWaterMark, InSyncSet, KnownMark, Position } from "../../step/replica.ts"
 import { newestSet } from "../../ticket/in-sync-sites.ts"
 import type { DataFlaw } from "../coordinator/reasons.ts"
 import type { ServiceState } from "../state.ts"
@@ -53,13 +54,43 @@ export function flawOf(node: ServiceState, service: ServiceConfig, position: Pos
   if (!missesMark) return { code: "data-lost" }
   // The mark is compared with itself under the data's identity, so only a different identity can fail.
   if (!reaches({ ...mark, identity: position.identity }, mark)) return { code: "other-database" }
+  const forcedOn = forcedWriter(node, service, mark)
   return {
     code: "rolled-back",
     position: positionText(node, service, position),
     mark: positionText(node, service, mark),
     source: sourceOf(node, mark),
-    ...(mark.lostAnchor !== undefined && { lostAnchor: nameOf(node, mark.lostAnchor) }),
+    ...(forcedOn !== undefined && {
+      forcedOn,
+      hasForcedWrites: mark.lostAnchor === undefined && reaches(position, mark),
+    }),
   }
+}
+
+/** The node that wrote, or may have written, under a force that the in-sync set knows nothing of. */
+export function forcedWriter(
+  node: ServiceState,
+  service: ServiceConfig,
+  mark: HighWaterMark,
+): string | undefined {
+  const id = mark.lostAnchor ?? (isOfUndoneForce(mark, newestSet(node, service)) ? mark.nodes[0] : undefined)
+  return id === undefined ? undefined : nameInMark(node, id)
+}
+
+/**
+ * Whether the mark was made under a forced quorum that the set knows nothing of. A force raises the quorum
+ * epoch by `epochLeap` (SPEC FQ3), so the mark's quorum epoch is then far above the set's. The test asks for
+ * only half a leap, because the other nodes may have raised their own epoch before they made the set.
+ */
+function isOfUndoneForce(mark: HighWaterMark, set: InSyncSet | undefined): boolean {
+  if (set?.history === undefined || mark.history <= set.history) return false
+  // The quorum epoch is the second part of a mark's epoch, and the third from the end of a set's number.
+  return Number(mark.epoch.split(".")[1]) - Number(set.number.split(".").at(-3)) >= epochLeap / 2
+}
+
+/** A mark may outlast the node that it names. */
+function nameInMark({ config }: ServiceState, id: NodeId): string {
+  return config.nodes.find((each) => each.id === id)?.name ?? `removed node ${id}`
 }
 
 /**
@@ -130,5 +161,5 @@ export function positionText(
 }
 
 export function sourceOf(node: ServiceState, { source }: KnownMark): string {
-  return source === "witness" ? "the witness" : nameOf(node, source)
+  return source === "witness" ? "the witness" : nameInMark(node, source)
 }

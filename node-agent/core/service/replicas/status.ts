@@ -19,10 +19,9 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import { ticketMajority } from "../../../../protocol/configuration/votes.ts"
 import type { Instant, NodeId, SiteId } from "../../../../protocol/units.ts"
 import { sharesMarks } from "../../../../protocol/version.ts"
-import { epochLeap } from "../../quorum/force-rules.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import { ringVersion } from "../../ring/token.ts"
-import type { HighWaterMark, InSyncSet, InstanceNote, PrimaryReport } from "../../step/replica.ts"
+import type { InSyncSet, InstanceNote, PrimaryReport } from "../../step/replica.ts"
 import { nameOf } from "../../step/step.ts"
 import { isWithoutTicket, newestSet, primaryElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { unheardSites } from "../../ticket/set-reports.ts"
@@ -30,7 +29,7 @@ import { isAtVoters, silentVoters } from "../../ticket/set-voters.ts"
 import type { DataFlaw } from "../coordinator/reasons.ts"
 import type { ServiceState } from "../state.ts"
 import { dataOn, needsAcceptedLoss, positionOf } from "./candidates.ts"
-import { flawOf, positionText, sourceOf } from "./data-checks.ts"
+import { flawOf, forcedWriter, positionText, sourceOf } from "./data-checks.ts"
 import { notesOn } from "./instance-notes.ts"
 import { highestMark } from "./marks.ts"
 import { isEmpty, isOfOtherData } from "./set-scope.ts"
@@ -161,28 +160,16 @@ function markStatus(
   }
   // No figure is better than one that may be too low.
   if (mark === undefined || isSetInDoubt(node, service, record)) return {}
-  if (mark.lostAnchor !== undefined) return { forked_on: nameOf(node, mark.lostAnchor) }
-  const [primary] = mark.nodes
-  const isForked = isOfUndoneForce(mark, newestSet(node, service))
+  const writer = forcedWriter(node, service, mark)
+  if (mark.lostAnchor !== undefined) return { forked_on: writer }
   return {
-    ...(isForked && primary && { forked_on: nameOf(node, primary) }),
+    ...(writer !== undefined && { forked_on: writer }),
     acknowledged: {
       position: positionText(node, service, mark),
       at_ms: mark.time,
       source: sourceOf(node, mark),
     },
   }
-}
-
-/**
- * Whether the mark was made under a forced quorum that the set knows nothing of. A force raises the quorum
- * epoch by `epochLeap` (SPEC FQ3), so the mark's quorum epoch is then far above the set's. The test asks for
- * only half a leap, because the other nodes may have raised their own epoch before they made the set.
- */
-function isOfUndoneForce(mark: HighWaterMark, set: InSyncSet | undefined): boolean {
-  if (set?.history === undefined || mark.history <= set.history) return false
-  // The quorum epoch is the second part of a mark's epoch, and the third from the end of a set's number.
-  return Number(mark.epoch.split(".")[1]) - Number(set.number.split(".").at(-3)) >= epochLeap / 2
 }
 
 /** Under a forced quorum, absent nodes may know a newer set and later marks (SPEC FQ10). */
