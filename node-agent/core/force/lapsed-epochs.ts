@@ -17,12 +17,13 @@ export function exceedForcedEpochs(step: TicketsStep, site: SiteId, endedAt: Wal
   for (const { name, sites } of node.config.tickets) {
     const state = node.tickets.get(name)
     if (state === undefined || sites.length === 1 || !sites.includes(site)) continue
-    // The report of a lapse may be repeated.
-    if (state.heardEpoch > state.releasedEpoch && state.heardEpoch >= forcedEpoch(0, endedAt)) continue
-    const heard = forcedEpoch(state.heardEpoch, endedAt)
+    // The report of a lapse may be repeated. And a heartbeat may have named the epoch, which is not stored.
+    const isAbove = state.heardEpoch > state.releasedEpoch && state.heardEpoch >= forcedEpoch(0, endedAt)
+    const heard = isAbove ? state.heardEpoch : forcedEpoch(state.heardEpoch, endedAt)
     updateTicket(node, name, () => ({ heardEpoch: heard }))
     const { tickets } = node.durable.state
     const known = tickets.find(({ ticket }) => ticket === name)
+    if ((known?.heard ?? 0) >= heard) continue
     const others = tickets.filter((entry) => entry !== known)
     persist(step, { tickets: [...others, { ...withHighest(name, known, {}), heard }] })
   }
