@@ -218,7 +218,7 @@ export function onNotice(step: ServiceStep, from: NodeId, notice: Notice): void 
   // An answer that comes too late completes nothing, even if this agent has stalled and not given up yet.
   if (!uninformed.includes(from) || elapsed(node.forced?.since ?? now, now) >= anchorSilenceMax) return
   updateHeld(node, { uninformed: uninformed.filter((id) => id !== from) })
-  if (node.peers.get(from)?.sameSite === true) awaitRightsOf(step, from, `force.${force.id}.${from}`)
+  awaitRightsOf(step, from, `force.${force.id}.${from}`)
   // Each node is now either off or obeys, so the next membership is forced.
   if (uninformed.length === 1) enterGather(step, "quorum-forced", undefined)
 }

@@ -114,7 +114,7 @@ export function leaseOfRing(
   return { key, members, end: after(lastHandling, millis(leaseStretched)) }
 }
 
-/** The peer has just left a ring that this node may not have been in, and keeps its rights for up to L'. */
+/** The peer has just stopped extending rights that this node may not know of. They last for up to L'. */
 export function awaitRightsOf({ node, now }: RingStep, peer: NodeId, key: string): void {
   node.oldLeases = [...stillRunning(node.oldLeases, now), leaseOfRing(key, [peer], now, node.leaseStretched)]
 }

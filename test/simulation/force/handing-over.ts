@@ -42,6 +42,24 @@ export const handingOverCourses = {
     need(`${cluster.owners}` === "4", `the service runs on ${cluster.owners}`)
     return cluster
   },
+  "[FQ15] so it does at another site, where closing the lease file may fail"() {
+    const cluster = new ForcedCluster([1, 2])
+    const { world } = cluster
+    cluster.lose(3)
+    cluster.run(10)
+    cluster.isolate(1)
+    need(cluster.force(1, 3)?.kind === "done", "refused")
+    world.witnessUp = true
+    need(cluster.runsWithin(19), "n2 does not continue")
+    cluster.run(0.2)
+    world.fillLeaseDisk(2, true)
+    world.host(2).leases.delete = () => false
+    world.services.stopDurations.set(`2:${ledger}`, 2_000)
+    for (const path of ["1>2", "2>1"]) world.cuts.delete(path)
+    cluster.run(25)
+    need(`${cluster.owners}` === "1", `the service runs on ${cluster.owners}`)
+    return cluster
+  },
   "[FQ13] a later history of the returning nodes is doubted too"() {
     const cluster = new ForcedCluster([3], "database")
     const { world } = cluster

@@ -313,11 +313,7 @@ export const forceMutations: readonly Mutation[] = [
   missedIn(
     "force-beside-lease",
     "[FQ15] a force waits for the leases of a survivor that had quorum meanwhile",
-    [
-      "force/notices.ts",
-      "if (node.peers.get(from)?.sameSite === true) awaitRightsOf",
-      "if (node.peers.get(from) === undefined) awaitRightsOf",
-    ],
+    ["force/notices.ts", "awaitRightsOf(step, from,", "void (step, from,"],
   ),
   missedIn(
     "force-replaced-epochs",
