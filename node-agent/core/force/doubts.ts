@@ -80,7 +80,7 @@ export function doubtUnseenForce(step: ServiceStep, force: Force): void {
 }
 
 /**
- * The anchor's marks count from its own clock and its own sets. If the receiver's set is above them, they would
+ * The anchor's marks count from its own clock and its own sets. If the receiver's set is above them, they
  * cause no doubt here, although that set lacks the forced writes (SPEC FQ13.2).
  */
 export function doubtLaterSets(

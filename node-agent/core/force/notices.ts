@@ -146,8 +146,9 @@ function whyUntenable(node: ServiceState, forced: HeldForce, now: Instant): stri
  * A peer has started. If the force still waits for answers, it lapses (SPEC FQ15). The peer may obey a rival
  * force, or may have been the anchor of one, whose lapse frees nodes that had answered this force.
  */
-export function lapseIfWaiting(step: ServiceStep, restarted: NodeId): void {
+export function notePeerStart(step: ServiceStep, restarted: NodeId): void {
   const { forced } = step.node
+  updateHeld(step.node, { restarted: [...new Set([...(forced?.restarted ?? []), restarted])] })
   if (forced === undefined || forced.uninformed.length === 0 || forced.undoneBy !== undefined) return
   const reason = `started before the force took effect: ${nameOf(step.node, restarted)}`
   log(step, "warn", "force-given-up", { force: forced.force.id, reason })
@@ -212,7 +213,8 @@ export function onNotice(step: ServiceStep, from: NodeId, notice: Notice): void 
     obey(step, force, since)
   }
   // Both nodes obey the same force now, so ordinary traffic may pass between them.
-  const { unmet = [], uninformed = [] } = node.forced ?? {}
+  const { unmet = [], uninformed = [], restarted = [] } = node.forced ?? {}
+  if (restarted.includes(from)) updateHeld(node, { restarted: restarted.filter((id) => id !== from) })
   if (unmet.includes(from)) updateHeld(node, { unmet: unmet.filter((id) => id !== from) })
   noteSign(step, from, notice)
   // An answer that comes too late completes nothing, even if this agent has stalled and not given up yet.

@@ -112,7 +112,8 @@ export function onForceNews(step: ServiceStep, from: NodeId, message: NewsMessag
  */
 export function isUnawareOfForce({ forced, durable, sessions, self }: ServiceState, peer: NodeId): boolean {
   if ((versionWith(sessions, peer) ?? forcesQuorum) < forcesQuorum) return false
-  if (forced?.force.anchor === self.id) return forced.unmet.includes(peer)
+  if (forced?.force.anchor === self.id)
+    return forced.unmet.includes(peer) || forced.restarted?.includes(peer) === true
   const { pastForce, forceNews } = durable.state
   return pastForce?.outcome === "lapsed" && forceNews?.to.includes(peer) === true
 }

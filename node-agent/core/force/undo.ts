@@ -22,7 +22,8 @@
  */
 
 import { epoch } from "../../../protocol/units.ts"
-import { learnMark } from "../quorum/high-water.ts"
+import { learnMark, markToSend } from "../quorum/high-water.ts"
+import { ticketEpochOf } from "../replicated/in-sync.ts"
 import type { DurableState } from "../step/durable.ts"
 import { isForcedSet } from "../step/force-state.ts"
 import { report } from "../step/notices.ts"
@@ -65,16 +66,18 @@ export function withoutForce(state: DurableState): DurableState {
   )
   // These histories are listed so that a replica need not keep their data in place if the other side
   // continues (`../service/replicas/marks.ts`).
-  const undone = forced.map(({ service, history }) => ({ service, history }))
+  const undone = forced.flatMap((set) =>
+    [...new Set([set.history, markedHistory(set)])].map((history) => ({ service: set.service, history })),
+  )
   const undoneHistories = [...(state.undoneHistories ?? []), ...undone].slice(-undoneMax)
   // A high-water mark is a position that a replica must have reached to be promoted. A mark of the undone
   // history therefore stops every promotion until an operator accepts the loss. It does not stop a primary
   // that is running (SPEC RS36.4).
-  const marks = forced.map(({ service, history = 0, floor, nodes }) => ({
-    ...floor,
-    service,
-    history,
-    nodes,
+  const marks = forced.map((set) => ({
+    ...set.floor,
+    service: set.service,
+    history: markedHistory(set),
+    nodes: set.nodes,
     time: before.force.at,
   }))
   // A primary that ran into the force has dropped replicas without telling a voter (SPEC FQ8.2).
@@ -82,6 +85,14 @@ export function withoutForce(state: DurableState): DurableState {
   const added = [...marks, ...shrunk.map((set) => doubtOf(set.service, set, before.force))]
   const doubts = added.length > 0 ? withDoubts(state, added) : state.doubts
   return { ...rest, tickets, pledges, inSync, undoneHistories, doubts }
+}
+
+/**
+ * The history of the mark that an undone set leaves. Other sites undo nothing, and may bring back an earlier
+ * set of the same history. So with a shared ticket, the mark has to be above that history (SPEC FQ8.2).
+ */
+function markedHistory({ history = 0, number }: InSyncSet): number {
+  return ticketEpochOf(number) > 0 ? history + 1 : history
 }
 
 function hasShrunk(set: InSyncSet, { inSync }: NonNullable<DurableState["beforeForce"]>): boolean {
@@ -98,6 +109,12 @@ function forcedSets({ beforeForce: before, incarnation, inSync = [] }: DurableSt
 /** Blocks promotions and informs operators and peers. `found` is the stored state before `withoutForce`. */
 export function afterUndo(step: Step, found: DurableState): void {
   const { self, wall } = step.node
+  // The last mark of an undone history says best how far its writes were acknowledged.
+  for (const set of forcedSets(found)) {
+    const last = markToSend(step.node, set.service)
+    if (last?.history === set.history && last !== undefined)
+      learnMark(step, { ...last, history: markedHistory(set) }, self.id)
+  }
   for (const mark of step.node.durable.state.doubts ?? []) learnMark(step, mark, self.id)
   const { force } = found.beforeForce ?? {}
   // Only the anchor reports the end.
@@ -112,5 +129,7 @@ export function afterUndo(step: Step, found: DurableState): void {
   // Otherwise only the nodes that were said to be off can tell whether they acted meanwhile. So they are told
   // when the force began and ended (`overlap.ts`).
   const news = { id, site, from: at, until: wall, hasPromoted: forcedSets(found).length > 0 }
-  persist(step, { forceNews: { news, to: off }, pastForce: { id, outcome: "lapsed" } })
+  // A node that has not confirmed the news of an earlier force still lacks its doubts.
+  const to = [...new Set([...off, ...(found.forceNews?.to ?? [])])]
+  persist(step, { forceNews: { news, to }, pastForce: { id, outcome: "lapsed" } })
 }

@@ -27,6 +27,8 @@ export interface HeldForce {
   readonly unmet: readonly NodeId[]
   /** On the anchor: the nodes outside `off` that do not obey yet. The force waits for them (SPEC FQ15). */
   readonly uninformed: readonly NodeId[]
+  /** The peers that have restarted since their last notice, perhaps without their record. */
+  readonly restarted?: readonly NodeId[]
   /** No notice is sent before this write is on the disk. */
   readonly storedBy: number
   /** The latest sign of the anchor: the age in its notice, and when that was on this node's clock. */

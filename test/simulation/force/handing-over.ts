@@ -1,5 +1,6 @@
 /** Courses in which the returning nodes must store what the force has done before they vote again. */
 
+import { doubtedServices } from "../../../node-agent/core/force/doubts.ts"
 import { ledger } from "../replicas/setup.ts"
 import { forced, need, promoted } from "./course-steps.ts"
 import { ForcedCluster } from "./troubles.ts"
@@ -58,6 +59,42 @@ export const handingOverCourses = {
     for (const path of ["1>2", "2>1"]) world.cuts.delete(path)
     cluster.run(25)
     need(`${cluster.owners}` === "1", `the service runs on ${cluster.owners}`)
+    return cluster
+  },
+  "[FQ8] an earlier set of the force does not end the doubt when another site brings it back"() {
+    const cluster = forced(new ForcedCluster([1, 5], "database"), 6, 2, 3, 4)
+    const { world } = cluster
+    cluster.run(20)
+    promoted(cluster, 6).isolate(6)
+    cluster.isolate(1)
+    const isAlone = () =>
+      world.host(6).disk?.inSync?.every(({ nodes, leaving }) => nodes.length === 1 && !leaving) === true
+    need(world.runUntil(isAlone, 30_000), "n6 does not continue alone")
+    cluster.run(0.05)
+    world.powerOff(6)
+    cluster.run(25)
+    world.heal()
+    cluster.isolate(1)
+    world.start(6)
+    cluster.run(5)
+    world.start(2, 3, 4)
+    cluster.run(8)
+    world.powerOff(6)
+    cluster.run(5)
+    world.heal()
+    cluster.run(8)
+    cluster.isolate(1)
+    world.witnessUp = true
+    cluster.run(40)
+    need(cluster.owners.length === 0, "promoted without accept-loss")
+    return cluster
+  },
+  "[FQ8] a member that reboots under a live force leaves no lasting doubt"() {
+    const cluster = promoted(forced(new ForcedCluster([2, 2], "database"), 4, 1, 2), 4)
+    cluster.reboot(3)
+    cluster.run(20)
+    const inDoubt = cluster.live.filter((id) => doubtedServices(cluster.world.core(id)).length > 0)
+    need(inDoubt.length === 0, `the set is in doubt on ${inDoubt}`)
     return cluster
   },
   "[FQ13] a later history of the returning nodes is doubted too"() {

@@ -131,7 +131,7 @@ export const forceMutations: readonly Mutation[] = [
   ]),
   missedIn("force-hearsay-ignored", "[FQ10] a majority that hears of a lost anchor doubts its sets", [
     "force/doubts.ts",
-    "doubtSets(step, force)",
+    "doubtOnce(step, force)",
     "",
   ]),
   missedIn("force-outlives-its-end", "[FQ9] an anchor that has stored the end is not forced again", [
@@ -246,7 +246,7 @@ export const forceMutations: readonly Mutation[] = [
   ),
   missedIn("force-waits-beside-named", "[FQ15] a force that still waits lapses when a named node returns", [
     "node.ts",
-    "lapseIfWaiting(step, from)",
+    "notePeerStart(step, from)",
     "",
   ]),
   missedIn(
@@ -319,6 +319,11 @@ export const forceMutations: readonly Mutation[] = [
     "force-replaced-epochs",
     "[FQ8] nor does it after a force that replaced the first one, and lapsed",
     ["force/notices.ts", "exceedForcedEpochs(step, replaced.site, replaced.at)", "void replaced"],
+  ),
+  missedIn(
+    "force-set-revived",
+    "[FQ8] an earlier set of the force does not end the doubt when another site brings it back",
+    ["force/undo.ts", "? history + 1 : history", "? history : history"],
   ),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",

@@ -64,7 +64,7 @@ export type DataFlaw =
   | { readonly code: "no-data" | "other-database" | "data-lost" }
   | {
       readonly code: "rolled-back"
-      /** The mark comes from a force, under which this node may have acknowledged writes (SPEC FQ8.2, FQ10.2). */
+      /** The mark comes from a force, under which this node may have acknowledged writes (SPEC FQ10.2). */
       readonly forcedOn?: string
       /** The data reaches that mark, but may lack what the other side wrote. */
       readonly hasForcedWrites?: boolean
