@@ -228,6 +228,7 @@ export const needs: readonly Need[] = [
       "postgresql-daily",
       "postgresql-housekeeping",
       "postgresql-replay",
+      "postgresql-locks",
       "postgresql-layout",
       "postgresql-restored",
       "postgresql-hung-disk",

@@ -28,6 +28,7 @@ import {
 import { provideFile } from "./data/beside.ts"
 import type { PostgresqlResource } from "./description.ts"
 import { type Installation, installationOf, notInstalled } from "./installation.ts"
+import { LockedLogins } from "./locked-logins.ts"
 import { LocalLogin, type Purpose, remoteSession } from "./login.ts"
 import { ConfiguredSettings } from "./operations/configured.ts"
 import { asOwner, editOwned, type Owner, ownerOf, readOwned, removeOwned } from "./owner.ts"
@@ -41,7 +42,7 @@ import {
   signalServer,
   spawnServer,
 } from "./server.ts"
-import { Lost, NotAccepting, Refused, type Rows, type Session } from "./session.ts"
+import { Lost, NoLogin, NotAccepting, Refused, type Rows, type Session } from "./session.ts"
 import type { Needs, Settings } from "./settings.ts"
 import { readControlFile } from "./standby/control-file.ts"
 import { dropMisleadingHistories, Launcher } from "./standby/launch.ts"
@@ -114,6 +115,7 @@ export class Instance {
   exited: () => void = () => undefined
   readonly housekeeping: Housekeeping = new Housekeeping(this)
   readonly wal: LocalWal
+  readonly lockedLogins: LockedLogins
   readonly guard: CommitGuard = new CommitGuard(this)
   readonly configured: ConfiguredSettings = new ConfiguredSettings(this)
   /** Killed processes may be left, also by an earlier control process. Saves scanning all processes. */
@@ -127,6 +129,7 @@ export class Instance {
     this.options = options
     this.data = options.config.data
     this.wal = new LocalWal(this.data)
+    this.lockedLogins = new LockedLogins(this.data)
   }
 
   /** Cached for the life of this process, whatever the owner does to the directory. */
@@ -384,8 +387,16 @@ export class Instance {
         return this.#sharedSession.query(statement)
       })
     } catch (cause) {
-      throw !(cause instanceof Refused) && (await this.#isRejecting()) ? new NotAccepting() : cause
+      throw (await this.#isClosedStandby(cause)) ? new NotAccepting() : cause
     }
+  }
+
+  /** Whether a query has failed because the server is in recovery and lets no client in. */
+  async #isClosedStandby(cause: unknown): Promise<boolean> {
+    // The lock is a replayed one, which only further WAL or a promotion releases.
+    if (cause instanceof NoLogin && cause.failure === "locked")
+      return readControlFile(this.data).state !== "production"
+    return !(cause instanceof Refused) && (await this.#isRejecting())
   }
 
   get #sharedSession(): Session {

@@ -9,10 +9,11 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { type AdjustedInstant, elapsed } from "../../../protocol/units.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import { connectionString } from "./agent-settings.ts"
-import { isRefusal, type LoginFailure } from "./failed-login.ts"
+import { isRefusal, type LoginFailure, lockedLogin } from "./failed-login.ts"
 import type { Instance, Source } from "./instance.ts"
+import type { LockedLogins } from "./locked-logins.ts"
 import { runningServer } from "./server.ts"
-import { NotAccepting, optionsOf, Session } from "./session.ts"
+import { NoLogin, NotAccepting, optionsOf, Session } from "./session.ts"
 
 /** The database of all connections. Standbys are admitted to no other. */
 export const database = "postgres"
@@ -70,7 +71,7 @@ export function privilegedSettings(version: number): Readonly<Record<string, str
  */
 export type Purpose = "shared" | "own" | "replication"
 
-/** Time in ms for which a statement of the shared session waits for a lock. */
+/** Time in ms for which the login or a statement of the shared session waits for a lock. */
 const sharedLockTimeout = 250
 
 /** A connection to this node's server, as its superuser. */
@@ -78,6 +79,8 @@ export class LocalLogin {
   readonly session: Session
   readonly #purpose: Purpose
   readonly #address: Readonly<Record<string, string>>
+  /** Only the shared session gives up a login that waits for a lock. */
+  readonly #locked: LockedLogins | undefined
   readonly #began = monotonicNow()
   #triedAt = monotonicNow()
   #way: { readonly dbname: string; readonly replication: "false" | "database" }
@@ -92,11 +95,18 @@ export class LocalLogin {
     const version = Number(instance.installation.version)
     this.#purpose = purpose
     this.#address = { host: server.socketDirectory, port: String(server.port) }
-    this.#way = this.#firstWayTo(database)
+    const locked = purpose === "shared" ? instance.lockedLogins : undefined
+    this.#locked = locked
+    const dbname = [database, spareDatabase].find((name) => !locked?.isStillWaiting(name))
+    if (dbname === undefined) throw new NoLogin(lockedLogin)
+    this.#way = this.#firstWayTo(dbname)
     this.session = new Session({
       program: instance.command("psql"),
       target: connectionString({ ...this.#address, ...this.#way }),
       nextTarget: (failure) => this.#next(failure),
+      ...(locked && {
+        lockWatch: { interval: sharedLockTimeout, isLocked: () => locked.isWaiting(this.#way.dbname) },
+      }),
       settings: {
         ...sessionSettings(version),
         ...privilegedSettings(version),
@@ -120,14 +130,15 @@ export class LocalLogin {
   async #next(failure: LoginFailure): Promise<string | undefined> {
     const { dbname } = this.#way
     const isRefused = isRefusal(failure)
-    // A login waits while its database is being dropped or renamed.
-    const mayBeLocked = this.#purpose === "shared" && failure === "unanswered"
+    // The lock may concern only this database, for example while it is being dropped or renamed.
+    const mayBeLocked = this.#purpose === "shared" && (failure === "locked" || failure === "unanswered")
     this.#wasCrowded ||= failure === "crowded"
     if (isRefused && !this.isSender) this.#way = { dbname, replication: "database" }
     else if ((isRefused || mayBeLocked) && dbname === database) this.#way = this.#firstWayTo(spareDatabase)
     else if (isRefused && this.#wasCrowded && (await mayRepeat(this.#began)))
       this.#way = this.#firstWayTo(database)
     else return undefined
+    if (this.#locked?.isStillWaiting(this.#way.dbname)) return undefined
     this.#triedAt = monotonicNow()
     return connectionString({ ...this.#address, ...this.#way })
   }

@@ -130,9 +130,18 @@ const titles = {
   checkpointer: /^postgres: (.*: )?checkpointer *($|performing )/,
 }
 
+function titleOf(pid: number): string {
+  return fileOf(pid, "cmdline").replaceAll("\0", " ").trim()
+}
+
 function processOf(data: string, kind: keyof typeof titles): number | undefined {
-  const titleOf = (pid: number): string => fileOf(pid, "cmdline").replaceAll("\0", " ").trim()
   return processesAt(realPathOf(data)).find((pid) => titles[kind].test(titleOf(pid)))
+}
+
+/** Whether a login to this database through the socket waits for a lock. */
+export function hasLockedLogin(data: string, database: string): boolean {
+  const title = ` ${database} [local] startup waiting`
+  return processesAt(realPathOf(data)).some((pid) => titleOf(pid).endsWith(title))
 }
 
 /** Returns whether there is such a process. */

@@ -7,7 +7,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process"
 import { randomUUID } from "node:crypto"
 import { createInterface } from "node:readline"
-import { type LoginFailure, loginFailureIn } from "./failed-login.ts"
+import { type LoginFailure, lockedLogin, loginFailureIn } from "./failed-login.ts"
 
 /** The fields of each row. */
 export type Rows = readonly (readonly string[])[]
@@ -19,6 +19,8 @@ export interface SessionOptions {
   readonly target: string
   /** After a failed login: the target of the next attempt, if there is to be one. */
   readonly nextTarget?: (failure: LoginFailure) => Promise<string | undefined>
+  /** Asked every `interval` ms during a login. If `isLocked` returns `true`, the attempt fails. */
+  readonly lockWatch?: { readonly interval: number; readonly isLocked: () => boolean }
   readonly password?: string
   /** Settings of the session. They override the defaults of the server, the database and the role. */
   readonly settings?: Readonly<Record<string, string>>
@@ -164,7 +166,20 @@ export class Session {
     createInterface({ input: psql.stdout }).on("line", (line) => this.#read(line))
     // psql reads its input only after the login, so a failed attempt has executed nothing.
     psql.stdin.write([`\\echo ${loginMark}\n`, ...this.#open.map(({ lines }) => lines)].join(""))
+    this.#watchLogin(psql)
     return psql
+  }
+
+  #watchLogin(psql: ChildProcessWithoutNullStreams): void {
+    const { lockWatch } = this.#options
+    if (lockWatch === undefined) return
+    const timer = setInterval(() => {
+      if (this.#isLoggedIn || !this.isOpen) return clearInterval(timer)
+      if (!lockWatch.isLocked()) return
+      this.#printed = lockedLogin
+      psql.kill("SIGKILL")
+    }, lockWatch.interval)
+    psql.on("close", () => clearInterval(timer))
   }
 
   async #exited(): Promise<void> {

@@ -21,6 +21,7 @@ const causedByUsers = /^(55P03|57014|40...|53200|22021|22P05)$/
 /** Why a statement or a login has failed, if users have caused that and the server may be sound. */
 export async function hindranceOf(instance: Instance, cause: unknown): Promise<string | undefined> {
   if (cause instanceof Refused) return causedByUsers.test(cause.code) ? cause.message : undefined
+  if (cause instanceof NoLogin && cause.failure === "locked") return cause.message
   if (!(cause instanceof NoLogin) || !isRefusal(cause.failure)) return undefined
   if (cause.failure === "crowded" || (await isFull(instance))) return "all connections are in use"
   const { hba_file: hba = "" } = await settingsInFiles(instance, ["hba_file"])

@@ -104,7 +104,7 @@ const causes = {
   },
   closed: {
     text: "the standby accepts no connections, so its replay cannot be watched",
-    fix: "It opens after crash recovery, once the primary has no open transaction with more than 64 subtransactions.",
+    fix: "It opens after crash recovery, once the primary has no open transaction with a locked catalog or more than 64 subtransactions.",
   },
 }
 
