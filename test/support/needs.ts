@@ -229,6 +229,7 @@ export const needs: readonly Need[] = [
       "postgresql-housekeeping",
       "postgresql-replay",
       "postgresql-locks",
+      "postgresql-failed-promotion",
       "postgresql-layout",
       "postgresql-restored",
       "postgresql-hung-disk",

@@ -1,9 +1,10 @@
 /** Determines a server's current role, and whether the server is fit to keep it. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { type AdjustedInstant, elapsed } from "../../../protocol/units.ts"
+import { promotionsBlocked } from "../../core/step/replica.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import type { Peer, RoleFinding } from "../replica.ts"
-import { blockedLogin, hindranceOf, noteOnCatalogs } from "./adoption/hindrances.ts"
+import { blockedLogin, hindranceOf, noteOnCatalogs, noteOnPrepared } from "./adoption/hindrances.ts"
 import type { Instance } from "./instance.ts"
 import { DiskWatch } from "./primary/disk-watch.ts"
 import { Durability } from "./primary/durability.ts"
@@ -114,6 +115,7 @@ export class RoleCheck {
     // A promotion writes the role itself.
     if (role === "primary" && !isPromoting()) await this.#instance.housekeeping.keepRole()
     this.#instance.notes.set("catalogs", await noteOnCatalogs(this.#instance, role))
+    this.#instance.notes.set(promotionsBlocked, await noteOnPrepared(this.#instance, role))
     await this.#checkNewConnection(role)
     // This comes last, because `DROP SUBSCRIPTION` locks the catalog while it waits for the publisher.
     await checkSubscriptions(this.#instance, role)

@@ -140,8 +140,12 @@ function processOf(data: string, kind: keyof typeof titles): number | undefined 
 
 /** Whether a login to this database through the socket waits for a lock. */
 export function hasLockedLogin(data: string, database: string): boolean {
-  const title = ` ${database} [local] startup waiting`
-  return processesAt(realPathOf(data)).some((pid) => titleOf(pid).endsWith(title))
+  const endings = ["initializing", "authentication", "startup"].map(
+    (step) => ` ${database} [local] ${step} waiting`,
+  )
+  return processesAt(realPathOf(data))
+    .map(titleOf)
+    .some((title) => endings.some((ending) => title.endsWith(ending)))
 }
 
 /** Returns whether there is such a process. */

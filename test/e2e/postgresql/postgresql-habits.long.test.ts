@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process"
 import { connect as connectSocket, type Socket } from "node:net"
 import { setTimeout as sleep } from "node:timers/promises"
 import { expect, it, onTestFinished } from "vitest"
+import { promotionsBlocked } from "../../../node-agent/core/step/replica.ts"
 import type { Note } from "../../../node-agent/resources/notes.ts"
 import { signal } from "../../support/driver-context.ts"
 import { a1, a2, clientOf, count, first, formPair, patiently, second } from "../../support/postgresql/pair.ts"
@@ -254,7 +255,7 @@ it("[PG29] a superuser that may not log in rules out a failover, and is no failu
   expect(await noteOf(a2, "replica", "login")).toMatchObject({ effect: "no-failover" })
 })
 
-it("[PG29] a prepared transaction that holds the epoch is named", async () => {
+it("[PG29] a prepared transaction that holds the epoch is named, and rules out a failover", async () => {
   a1.configured = { max_prepared_transactions: "2" }
   a1.replaceAgent()
   await a1.resource.start(signal)
@@ -263,11 +264,21 @@ it("[PG29] a prepared transaction that holds the epoch is named", async () => {
     a1,
     "postgres",
     "BEGIN",
-    "ALTER ROLE quorumbeat SET work_mem = '1MB'",
-    "PREPARE TRANSACTION 'it''s'",
+    "ALTER ROLE postgres SET work_mem = '1MB'",
+    "PREPARE TRANSACTION 'harmless'",
   )
-  await a1.ask((await noteOf(a1, "primary", "catalogs"))?.fix ?? "none")
-  expect(await noteOf(a1, "primary", "catalogs")).toBeUndefined()
+  const alter = "ALTER ROLE quorumbeat SET work_mem = '1MB'"
+  for (const statements of [[alter], ["SAVEPOINT s", alter, "RELEASE s"]]) {
+    expect(await noteOf(a1, "primary", promotionsBlocked)).toBeUndefined()
+    await run(a1, "postgres", "BEGIN", ...statements, "PREPARE TRANSACTION 'it''s'")
+    const { effect, fix = "" } = (await noteOf(a1, "primary", promotionsBlocked)) ?? {}
+    expect([effect, fix]).toEqual(["no-failover", "ROLLBACK PREPARED 'it''s'"])
+    await a1.ask(fix)
+  }
+  expect(await noteOf(a1, "primary", promotionsBlocked)).toBeUndefined()
+  await a1.ask("ROLLBACK PREPARED 'harmless'")
+  await run(a1, "postgres", "BEGIN", "LOCK pg_db_role_setting IN SHARE MODE", "PREPARE TRANSACTION 'lock'")
+  expect(await noteOf(a1, "primary", promotionsBlocked)).toMatchObject({ fix: "ROLLBACK PREPARED 'lock'" })
 })
 
 it("[PG20] a postmaster that hangs fails the check, although the agent's session works", async () => {

@@ -39,7 +39,7 @@ async function notesAfterCheck(server: Server, kind: string): Promise<string> {
 }
 
 // The first login after a start reads every catalog, so it waits for a lock on any of them.
-it.each(["pg_subscription", "pg_authid", "pg_class"])(
+it.each(["pg_subscription", "pg_authid", "pg_database", "pg_class"])(
   "[PG29] a standby that starts with a lock on %s has not failed, follows and is promoted",
   async (table) => {
     await formPair()

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { findingsIn } from "../../../node-agent/cli/check.ts"
 import { headline } from "../../../node-agent/cli/status/headline.ts"
-import type { InstanceNote } from "../../../node-agent/core/step/replica.ts"
+import { type InstanceNote, promotionsBlocked } from "../../../node-agent/core/step/replica.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, nodeId, serviceName } from "../../../protocol/units.ts"
@@ -371,6 +371,28 @@ test.each([
   note(world, id)
   expect(verdicts()).toEqual(healthy)
 })
+
+test.each(["1x2", "2x1"] as const)(
+  "[RS30] %s: a note that blocks promotions is in the forecast, and prevents a move",
+  (layout) => {
+    const world = started(layout, layout === "1x2" ? {} : inSync)
+    const outcome = () => judge(answerAt(world, 1)).next_failure.outcome
+    until(world, () => outcome() === "survived")
+    note(world, 1, { topic: promotionsBlocked, effect: "no-failover", text: "a transaction is in the way" })
+    expect(outcome()).toBe("not-survived")
+    const move = (): void => {
+      if (layout === "2x1") moveTicket(world, 1, "south")
+      else world.command(1, { kind: "service-move", service: ledger, to: nodeId(2) })
+    }
+    move()
+    world.run(10_000)
+    expect(world.active(ledger)).toEqual([1])
+    note(world, 1)
+    expect(outcome()).toBe("survived")
+    move()
+    until(world, () => world.active(ledger)[0] === 2)
+  },
+)
 
 test("[RS30] many long notes fit into the messages of the ring and between the sites", () => {
   const world = started("2x2")

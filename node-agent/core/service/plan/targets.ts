@@ -12,7 +12,7 @@ import { type NotReadyCause, staysDown } from "../../link/standby-report.ts"
 import { failuresOn, isInMaintenance } from "../../replicated/apply.ts"
 import type { OperatorCommand } from "../../step/events.ts"
 import { nameOf } from "../../step/step.ts"
-import { abilityAt, isWithoutTicket, orderedMove, siteOf } from "../../ticket/in-sync-sites.ts"
+import { abilityAt, isWithoutTicket, newestSet, orderedMove, siteOf } from "../../ticket/in-sync-sites.ts"
 import { takeoverAt, takeoversOfTicket } from "../../ticket/reports/standby-reports.ts"
 import {
   candidacyOf,
@@ -23,6 +23,7 @@ import {
 } from "../coordinator/candidates.ts"
 import { excludedText, reasonClause } from "../coordinator/reasons.ts"
 import { reachObstacle } from "../pointers/reach.ts"
+import { whyNoPromotion } from "../replicas/instance-notes.ts"
 import type { ServiceState } from "../state.ts"
 import { hypothesisOf } from "./hypothesis.ts"
 import { planOf, strandedBy } from "./plan.ts"
@@ -128,6 +129,8 @@ export function lostToClients(
   command: OperatorCommand,
   now: Instant,
 ): string | undefined {
+  const blocked = blockedPromotion(node, command)
+  if (blocked !== undefined) return blocked
   if (command.kind === "ticket-move")
     return notTakenOver(node, command.ticket, command.to, now).find(({ cause }) => cause === "unreachable")
       ?.reason
@@ -136,6 +139,21 @@ export function lostToClients(
   return service && record?.assignment?.owner !== command.to
     ? reachObstacle(node, service, command.to)
     : undefined
+}
+
+/** After such a move, neither the target nor the old primary could be promoted (SPEC PG29.3). */
+function blockedPromotion(node: ServiceState, command: OperatorCommand): string | undefined {
+  const isMoved = ({ name, ticket }: ServiceConfig, primary: NodeId): boolean =>
+    command.kind === "ticket-move"
+      ? command.ticket === ticket && command.to !== siteOf(node, primary)
+      : command.kind === "service-move" && command.service === name && command.to !== primary
+  for (const service of node.config.services.filter(({ replicas }) => replicas === true)) {
+    const primary = newestSet(node, service)?.nodes[0]
+    if (primary === undefined || !isMoved(service, primary)) continue
+    const reason = whyNoPromotion(node, service.name, primary)
+    if (reason !== undefined) return reason
+  }
+  return undefined
 }
 
 /** Consequences of the command that the operator should know about. Empty if there are none. */

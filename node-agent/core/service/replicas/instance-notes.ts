@@ -27,7 +27,7 @@ import { markOf } from "../../ring/marks.ts"
 import { order, ringVersion } from "../../ring/token.ts"
 import { withinAscii } from "../../step/json.ts"
 import { report } from "../../step/notices.ts"
-import { type InstanceNote, type NoteEntry, noteEffects } from "../../step/replica.ts"
+import { type InstanceNote, type NoteEntry, noteEffects, promotionsBlocked } from "../../step/replica.ts"
 import { nameOf, withEntry } from "../../step/step.ts"
 import { isHeard, siteOf } from "../../ticket/in-sync-sites.ts"
 import type { RemoteSite } from "../../ticket/state.ts"
@@ -175,11 +175,23 @@ export function failoverHindrance(
       reason: `acknowledged writes could be lost; ${unsafe}`,
       losesWrites: true,
     }
+  const blocked = primary === undefined ? undefined : whyNoPromotion(node, name, primary)
+  if (blocked !== undefined) return { outcome: "not-survived", reason: blocked }
   const unable = successors.flatMap((id) => reasonOn(id, "no-failover"))
   const [reason] = [...unable, ...successors.flatMap((id) => reasonOn(id, "slow-failover"))]
   if (reason === undefined) return undefined
   // The failover is certain to fail only if it would on every successor.
   return { outcome: unable.length === successors.length ? "not-survived" : "unknown", reason }
+}
+
+/** The replicas have the primary's data, but may be unable to see the cause until they are promoted. */
+export function whyNoPromotion(
+  node: ServiceState,
+  service: ServiceName,
+  primary: NodeId,
+): string | undefined {
+  const note = notesOn(node, service, primary).find(({ topic }) => topic === promotionsBlocked)
+  return note && `on ${nameOf(node, primary)}: ${note.text}`
 }
 
 function isFault({ effect }: InstanceNote): boolean {

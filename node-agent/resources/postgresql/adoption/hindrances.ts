@@ -8,6 +8,7 @@ import { isRefusal } from "../failed-login.ts"
 import type { Instance } from "../instance.ts"
 import { database } from "../login.ts"
 import { readOwned } from "../owner.ts"
+import { shownName } from "../primary/names.ts"
 import { processCount } from "../server.ts"
 import { literal, NoLogin, Refused } from "../session.ts"
 import { settingsInFiles } from "./server-settings.ts"
@@ -41,17 +42,14 @@ export async function blockedLogin(instance: Instance): Promise<string | undefin
   return blocker === undefined ? undefined : `logins wait for a lock of the process ${blocker}`
 }
 
-/** A prepared transaction keeps its locks through a failover. A standby does not list it. */
-const query = `SELECT (SELECT datallowconn FROM pg_database WHERE datname = '${database}'), current_database(),
-  (SELECT to_json(min(gid)) FROM pg_prepared_xacts WHERE transaction IN
-    (SELECT s.xmax FROM pg_db_role_setting s WHERE setrole = to_regrole('${role}') AND setdatabase = 0))`
+const query = `SELECT (SELECT datallowconn FROM pg_database WHERE datname = '${database}'), current_database()`
 
 /** Standbys replay the same catalogs, so each reports for itself what a failover to it would meet. */
 export async function noteOnCatalogs(
   instance: Instance,
   own: "primary" | "replica",
 ): Promise<Note | undefined> {
-  const [[isOpen, current, prepared = ""] = []] = await instance.query(query)
+  const [[isOpen, current] = []] = await instance.query(query)
   const effect = own === "primary" ? "fault" : "slow-failover"
   const harm = "so no standby can begin to follow a primary"
   if (isOpen === "")
@@ -68,10 +66,38 @@ export async function noteOnCatalogs(
     }
   if (current !== database)
     return { effect, text: `the database ${database} takes no login, ${harm}`, fix: "see the server's log" }
-  if (prepared === "") return undefined
+  return undefined
+}
+
+/** `txid_status` needs 64 bits. Of the IDs that end in the 32 bits of `xmax`, this takes the nearest. */
+const isRowBeingChanged = `(SELECT txid_status(now - half + ((s.xmax::text::bigint - now + half) & (2 * half - 1)))
+  FROM txid_snapshot_xmax(txid_current_snapshot()) now, CAST(2 ^ 31 AS bigint) half) = 'in progress'`
+
+/**
+ * The prepared transactions that the write of an epoch would wait for: they have locked the catalog of role
+ * settings against writes, or have changed the role's row in it. After a savepoint, that row has a later
+ * transaction ID than the prepared transaction.
+ */
+const preparedQuery = `SELECT to_json(gid), to_json(quote_ident(database)) FROM pg_prepared_xacts p WHERE EXISTS (
+  SELECT FROM pg_locks own JOIN pg_locks held USING (virtualtransaction)
+  WHERE own.transactionid = p.transaction AND own.granted AND own.mode = 'ExclusiveLock'
+    AND held.relation = 'pg_db_role_setting'::regclass
+    AND (held.mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock')
+      OR held.mode = 'RowExclusiveLock' AND EXISTS (SELECT FROM pg_db_role_setting s
+        WHERE setrole = to_regrole('${role}') AND setdatabase = 0
+          AND CASE WHEN age(s.xmax) BETWEEN 0 AND age(p.transaction) THEN ${isRowBeingChanged} END)))
+  ORDER BY age(transaction) LIMIT 1`
+
+/** A prepared transaction keeps its locks through a failover. A standby does not list it. */
+export async function noteOnPrepared(
+  instance: Instance,
+  own: "primary" | "replica",
+): Promise<Note | undefined> {
+  const [[name, inDatabase = ""] = []] = own === "primary" ? await instance.query(preparedQuery) : []
+  if (name === undefined) return undefined
   return {
-    effect: "fault",
-    text: `a prepared transaction has changed the role ${role}, and every promotion would wait for it`,
-    fix: `ROLLBACK PREPARED ${literal(JSON.parse(prepared))}`,
+    effect: "no-failover",
+    text: `a prepared transaction in database ${shownName(inDatabase)} locks the settings of the role ${role}, and every promotion would wait for it`,
+    fix: `ROLLBACK PREPARED ${literal(JSON.parse(name))}`,
   }
 }

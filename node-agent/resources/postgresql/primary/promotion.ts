@@ -31,6 +31,7 @@
  * set. Then only the end of the right stops this primary.
  */
 
+import { attempt } from "../../../../protocol/result.ts"
 import type { AdjustedInstant } from "../../../../protocol/units.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
 import { epochStatement } from "../admission.ts"
@@ -40,7 +41,7 @@ import type { Session } from "../session.ts"
 import { judged, unfit } from "../settings.ts"
 import { removePassfile } from "../standby/following.ts"
 import { replayIfAnswered } from "../standby/replay.ts"
-import { noteEpoch } from "../standby/timelines.ts"
+import { isNewTimeline, noteEpoch, noteUnopened } from "../standby/timelines.ts"
 import type { Lineage } from "../standby/wal.ts"
 import { until } from "../until.ts"
 import { endRecovery } from "./recovery-end.ts"
@@ -92,14 +93,29 @@ export async function promote(
     else if (await endRecovery(instance, { epoch, reported, withRight }, replay, signal)) session?.close()
     if (replay === undefined) await checkSettings()
     if (session?.isOpen !== true) session = instance.connect()
-    await open(instance, epoch, session, signal)
+    const history = instance.wal.history()
+    const isNew = isNewTimeline(instance, history)
+    await open(instance, epoch, history, session, signal).catch((cause) => {
+      // The data may now have an epoch of which the cluster knows no position. Without this record, a rejoin
+      // has to assume acknowledged writes in it. That is safe, so a failure to store it is ignored.
+      attempt(() => {
+        if (isNew && instance.settings().phase === "replica") noteUnopened(instance, history, epoch)
+      })
+      throw cause
+    })
   } finally {
     session?.close()
   }
 }
 
 /** Steps 2 to 4. */
-async function open(instance: Instance, epoch: string, session: Session, signal: AbortSignal): Promise<void> {
+async function open(
+  instance: Instance,
+  epoch: string,
+  history: Lineage,
+  session: Session,
+  signal: AbortSignal,
+): Promise<void> {
   // Promotion has removed `standby.signal`, and this puts it back. After a crash the server must restart as a
   // standby, not as a primary that exposes writes which no other node has. After a crash just before this
   // line it may restart as a primary, but its settings file still makes it acknowledge nothing (step 1). The
@@ -109,7 +125,6 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
     // Lets the other nodes connect, by their entries in `pg_hba.conf` and the replication role.
     await instance.housekeeping.admitNodes()
     await instance.housekeeping.provideRole()
-    const history = instance.wal.history()
     const statement = epochStatement(epoch, history.at(-1)?.timeline ?? 1)
     // `hold` runs the statement, and returns once its commit is seen to block, which proves step 1. The
     // result is that pending write. To save time, the agent meanwhile records the epoch in a file of its own.

@@ -21,6 +21,7 @@ import { compare, prepareConnection, stopStreaming, withPrimary } from "./follow
 import { askPrimary, relationOf } from "./lineage.ts"
 import { CannotRewind, checkpointSource, rewind } from "./rewinding.ts"
 import { surveySource } from "./source-files.ts"
+import { isUnopenedFrom } from "./timelines.ts"
 
 /** After this many failed rewinds in a row, the cause is taken to be lasting. */
 const rewindsMax = 3
@@ -125,7 +126,14 @@ export class Rejoining {
       return { own: own.facts, relation }
     })
     if (relation.kind === "contained") return await instance.shutDown(signal)
-    const kept = whatToKeep(relation, keep, instance.settings().complete, primary.name)
+    // The primary then has all WAL that this node had before its failed promotion.
+    const isUnopened = "from" in relation && isUnopenedFrom(instance, own.lineage, relation.from)
+    const kept = whatToKeep(
+      relation,
+      isUnopened ? "diverged-writes" : keep,
+      instance.settings().complete,
+      primary.name,
+    )
     if (kept === "journal" && "from" in relation) {
       assertRoom([roomForWal(instance, own, relation.from)])
       await keepWal(instance, own, relation.from, work, signal)

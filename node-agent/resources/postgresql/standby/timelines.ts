@@ -18,6 +18,7 @@ interface Entry {
    * - `epoch`: the activation `epoch` wrote `timeline`, which begins at `position`.
    * - `foreign`: the server was a primary on `timeline`, which the cluster has not begun.
    * - `promised`: a promotion began when `timeline` reached `position`, and has not been verified.
+   * - `unopened`: the promotion that began `timeline` at `position` has failed before it opened the server.
    */
   readonly kind: string
   readonly timeline: number
@@ -120,6 +121,25 @@ function isRestore(instance: Instance, own: Lineage): boolean {
 export function promise(instance: Instance, own: Lineage, epoch: string): void {
   const { timeline = 0, end = 0 } = own.at(-1) ?? {}
   store(instance, own, { kind: "promised", timeline, position: end, epoch })
+}
+
+/** Whether the last timeline was begun by a promotion that has not noted its epoch yet. */
+export function isNewTimeline(instance: Instance, own: Lineage): boolean {
+  const last = own.at(-1)?.timeline
+  return entriesOf(instance).some(({ kind, timeline }) => kind === "promised" && timeline !== last)
+}
+
+/** Notes that no write was acknowledged on the last timeline. The next entry replaces that. */
+export function noteUnopened(instance: Instance, own: Lineage, epoch: string): void {
+  const { timeline = 0, begin = 0 } = own.at(-1) ?? {}
+  store(instance, own, { kind: "unopened", timeline, position: begin, epoch })
+}
+
+/** Whether all WAL after the LSN `from` is of a timeline that was never opened (SPEC PG4.4). */
+export function isUnopenedFrom(instance: Instance, own: Lineage, from: number): boolean {
+  return entriesOf(instance).some(
+    (entry) => entry.kind === "unopened" && isOfLast(entry, own) && entry.position <= from,
+  )
 }
 
 /** Says how the last promotion has discarded WAL, if it has. */
