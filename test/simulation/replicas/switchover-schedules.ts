@@ -29,10 +29,14 @@ export function beforeSwitchover(config: ClusterConfig): World {
   const isSpread = config.services[0]?.otherSites !== undefined
   const wanted = config.nodes.filter(({ site }) => isSpread || site === config.nodes[0]?.site)
   settled(world, () => isActive(world, 1) && setAt(world, 1).length === wanted.length, 3_000)
-  // A real driver reports details, and they take the place of the primary's last report when it stops.
-  const told = { kind: "details", details: { timeline: 1 } } as const
-  world.event(nodeId(1), { kind: "replica-told", service: ledger, told })
+  reportDetails(world, 1)
   return world
+}
+
+/** A real driver reports details, and they take the place of the primary's last report when it stops. */
+export function reportDetails(world: World, id: number): void {
+  const told = { kind: "details", details: { timeline: 1 } } as const
+  world.event(nodeId(id), { kind: "replica-told", service: ledger, told })
 }
 
 /** The start of the pooler takes `takes` ms on these nodes, and then fails. */

@@ -12,6 +12,7 @@ import {
   firstResources,
   isPromoted,
   moveService,
+  reportDetails,
   serves,
   slowRestart,
   withPooler,
@@ -180,6 +181,25 @@ describe("on a pair", () => {
       expectReturn(world, 60_000)
     },
   )
+
+  test("[RS41] the first switchover after a failover has a way back too", () => {
+    const world = pair()
+    world.powerOff(1)
+    expect(serves(world, 2, 30_000)).toBe(true)
+    world.start(1)
+    expect(world.runUntil(() => setAt(world, 2).length === 2, 30_000)).toBe(true)
+    world.run(3_000)
+    world.replicas.unpromotable.add(`1:${ledger}`)
+    // The returning node and the witness could have had quorum, so the owner is uncertain (SPEC S2.2).
+    expect(world.core(2).ordered.services[0]?.doubt).toBe(true)
+    reportDetails(world, 2)
+    world.replicas.unstartable.add(`2:${ledger}`)
+    moveService(world, 1)
+    expect(world.runUntil(() => phaseOn(world, 1) === "starting", 20_000)).toBe(true)
+    world.replicas.unstartable.delete(`2:${ledger}`)
+    expect(serves(world, 2, 20_000)).toBe(true)
+    expect(world.violations).toEqual([])
+  })
 
   test("[RS41] a failback to a broken node returns", () => {
     const world = pair({ failback_after_s: 5 })

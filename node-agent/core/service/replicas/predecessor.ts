@@ -57,12 +57,16 @@ export function predecessorOf(
 /** The last primary, if it was running, and neither failed nor vanished. */
 function stoppedOnPurpose(
   node: ServiceState,
-  { service, record }: ServiceInView,
+  { service, record, view }: ServiceInView,
   { nodes: [last], epoch, floor }: InSyncSet,
 ): NodeId | undefined {
   if (epoch !== floor.epoch) return undefined
-  if (siteOf(node, last) === node.self.site)
-    return isStoppedEverywhere(record) && record.failed === undefined ? last : undefined
+  if (siteOf(node, last) === node.self.site) {
+    // A doubt about the owner (SPEC S2.2) lasts from the return of a node until the next assignment. It
+    // concerns only absent nodes, because each member reports for itself.
+    const doubt = record.doubt && last !== undefined && !view.members.includes(last)
+    return isStoppedEverywhere({ ...record, doubt }) && record.failed === undefined ? last : undefined
+  }
   const ticket = node.tickets.get(service.ticket)
   return ticket !== undefined && ticket.releasedEpoch >= ticket.epoch - 1 ? last : undefined
 }
