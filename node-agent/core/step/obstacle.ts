@@ -36,6 +36,8 @@ export const inabilities = [
   "unmanaged-mount",
   /** A command, a resource agent or a unit is missing or cannot be run. */
   "no-program",
+  /** A configuration file of a resource has an error, so the agent cannot change its settings (SPEC PG31). */
+  "invalid-settings",
   /** A service outside the cluster that a resource needs, such as a DNS server, is unreachable or refuses. */
   "external-service",
   /** The agent cannot write a file that it needs before it starts anything. */

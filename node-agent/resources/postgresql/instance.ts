@@ -31,6 +31,7 @@ import { type Installation, installationOf, notInstalled } from "./installation.
 import { LockedLogins } from "./locked-logins.ts"
 import { LocalLogin, type Purpose, remoteSession } from "./login.ts"
 import { ConfiguredSettings } from "./operations/configured.ts"
+import { Reloads } from "./operations/reloads.ts"
 import { asOwner, editOwned, type Owner, ownerOf, readOwned, removeOwned } from "./owner.ts"
 import { CommitGuard } from "./primary/commit-guard.ts"
 import {
@@ -118,6 +119,7 @@ export class Instance {
   readonly lockedLogins: LockedLogins
   readonly guard: CommitGuard = new CommitGuard(this)
   readonly configured: ConfiguredSettings = new ConfiguredSettings(this)
+  readonly reloads: Reloads = new Reloads(this)
   /** Killed processes may be left, also by an earlier control process. Saves scanning all processes. */
   #mayHang = true
   #owner: Owner | undefined
@@ -342,7 +344,7 @@ export class Instance {
       wasOverridden = isManaged(text) && !hasOverrides(text, around)
       return withAgentSettings(text, { ...this.guard.settingsIn(text), ...change }, around)
     })
-    if (wasOverridden) signalServer(this.data, "SIGHUP")
+    if (wasOverridden) this.reloads.request()
   }
 
   /** Restores the agent's overrides after ALTER SYSTEM, and updates them when a slot comes or goes. */
@@ -373,7 +375,7 @@ export class Instance {
   /** Changes settings and reloads the server. Its processes apply them one by one. */
   change(change: Partial<AgentSettings>): void {
     this.write(change)
-    signalServer(this.data, "SIGHUP")
+    this.reloads.request()
   }
 
   /**

@@ -302,12 +302,8 @@ export class PostgresqlReplica implements ReplicaResource {
           throw new Error(`the data in ${this.#instance.data} has disappeared`)
         if (!this.#instance.hasData) await this.#create(signal)
         await this.#instance.within("the creation of slots", signal, () => reserveSlots(this.#instance))
-        await promote(
-          this.#instance,
-          right.epoch,
-          () => this.#context.rightUntil(right),
-          signal,
-          this.#reported,
+        await this.#instance.reloads.needed(signal, (own) =>
+          promote(this.#instance, right.epoch, () => this.#context.rightUntil(right), own, this.#reported),
         )
         this.#check.replay.clear()
         this.#check.promoted = this.#instance.pid
@@ -338,6 +334,8 @@ export class PostgresqlReplica implements ReplicaResource {
     const { config } = this.#instance.options
     if (this.#instance.isDiskHung) return { cause: "cannot-write", detail: hungDisk(data) }
     if (installationOf(config) === undefined) return { cause: "no-program", detail: notInstalled(config) }
+    const frozen = await this.#instance.reloads.problem()
+    if (frozen !== undefined) return { cause: "invalid-settings", detail: frozen }
     const full = this.#instance.hasData ? fullFolderOf(data) : undefined
     return full === undefined ? undefined : { cause: "cannot-write", detail: `no space left in ${full}` }
   }

@@ -101,6 +101,7 @@ export class RoleCheck {
     if (role === "primary") this.replay.clear()
     if (role === "primary" && !isPromoting() && this.#closeIfForeign())
       return { kind: "failed", reason: foreignTimeline }
+    await this.#instance.reloads.check()
     // Also on a standby, because the other nodes connect as soon as it is chosen for promotion.
     await this.#instance.housekeeping.admitNodes()
     if (role === "replica") this.#instance.housekeeping.forgetRole()

@@ -11,6 +11,8 @@ import { awaitedIn } from "../../core/replicated/in-sync.ts"
 import { configInForce } from "../../core/service/grade.ts"
 import { hasRelief } from "../../core/service/plan/failing-disk.ts"
 import { inheritsPointers, isCutOffFromClients, whyUnreachable } from "../../core/service/pointers/reach.ts"
+import { notesOn } from "../../core/service/replicas/instance-notes.ts"
+import { settingsFrozen } from "../../core/step/replica.ts"
 import { nameOf } from "../../core/step/step.ts"
 import { isHeard, newestSet, siteOf } from "../../core/ticket/in-sync-sites.ts"
 import { unableToStore } from "../../core/ticket/reports/disks.ts"
@@ -143,6 +145,11 @@ export function staying(snapshot: SiteSnapshot, each: Running, lost: readonly No
   const { timings } = node.config
   const awaited = service.replicas === true ? awaitedIn(newestSet(node, service)) : []
   const sites = awaited.filter((id) => lost.includes(id)).map((id) => siteOf(node, id))
+  const frozen = notesOn(node, service.name, owner).find(({ topic }) => topic === settingsFrozen)
+  if (frozen !== undefined && sites.length > 0) {
+    const text = `its writes would hang; on ${nameOf(node, owner)}: ${frozen.text}`
+    return stops({ reason: { code: "reported", text }, by_design: false })
+  }
   const isFar = sites.some((site) => site !== siteOf(node, owner))
   const patience = isFar ? wanPatience(timings, service.patience) : service.patience
   const within_ms = sites.length > 0 ? Math.ceil(writePause(node.config, patience)) : 0

@@ -2,7 +2,11 @@
 import { expect, test } from "vitest"
 import { findingsIn } from "../../../node-agent/cli/check.ts"
 import { headline } from "../../../node-agent/cli/status/headline.ts"
-import { type InstanceNote, promotionsBlocked } from "../../../node-agent/core/step/replica.ts"
+import {
+  type InstanceNote,
+  promotionsBlocked,
+  settingsFrozen,
+} from "../../../node-agent/core/step/replica.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, nodeId, serviceName } from "../../../protocol/units.ts"
@@ -393,6 +397,15 @@ test.each(["1x2", "2x1"] as const)(
     until(world, () => world.active(ledger)[0] === 2)
   },
 )
+
+test("[PG31] a primary that cannot change its settings does not survive the loss of its replica", () => {
+  const world = started("1x2", {})
+  const outcome = () => judge(answerAt(world, 1)).next_failure.outcome
+  until(world, () => outcome() === "survived")
+  note(world, 1, { topic: settingsFrozen, effect: "no-failover", text: "line 7 has an error" })
+  expect(outcome()).toBe("not-survived")
+  expect(textAt(world, 2)).toMatch(/its writes would hang; on \w+: line 7/)
+})
 
 test("[RS30] many long notes fit into the messages of the ring and between the sites", () => {
   const world = started("2x2")

@@ -12,7 +12,6 @@ import { inOneLine, isSetInFile } from "../agent-settings.ts"
 import { requiredSettings } from "../description.ts"
 import type { Instance } from "../instance.ts"
 import { editOwned, readOwned } from "../owner.ts"
-import { signalServer } from "../server.ts"
 import { type Settings, withLowerCaseNames } from "../settings.ts"
 import { settingsIn, withSettings } from "./settings-lines.ts"
 
@@ -115,7 +114,7 @@ export class ConfiguredSettings {
   #write(settings: Settings): void {
     if (isSameData(this.#written, settings)) return
     editOwned(this.#instance.owner, this.#instance.settingsFile, (text) => withSettings(text, settings))
-    signalServer(this.#instance.data, "SIGHUP")
+    this.#instance.reloads.request()
   }
 
   /** A rejected setting keeps its previous value. */

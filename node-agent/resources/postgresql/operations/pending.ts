@@ -13,6 +13,7 @@ import { nextStart } from "../adoption/start-settings.ts"
 import type { Instance } from "../instance.ts"
 import { readOwned } from "../owner.ts"
 import { listed } from "./configured.ts"
+import { checkLoginFiles } from "./login-files.ts"
 
 /** Values are in the units of `pg_settings`. */
 export interface Change {
@@ -87,12 +88,19 @@ export class PendingRestart {
   /** Sets the notes. Throws if the server would not start with its files. */
   async update(): Promise<readonly Change[]> {
     const { pid, notes } = this.#instance
+    const logins = await checkLoginFiles(this.#instance)
+    this.#files = [...new Set([...this.#files, ...logins.files])]
+    notes.set("login-files", logins.note)
+    const frozen = await this.#instance.reloads.check()
     const changes = await this.#changes().catch((cause) => {
       const fix = "Find the error with: SELECT * FROM pg_file_settings WHERE error IS NOT NULL"
-      if (cause instanceof InvalidFiles) notes.set("files", { effect: "fault", text: cause.message, fix })
-      throw cause
+      if (!(cause instanceof InvalidFiles)) throw cause
+      // An error that also stops reloads has its own note.
+      notes.set("files", frozen === undefined ? { effect: "fault", text: cause.message, fix } : undefined)
+      throw frozen === undefined ? cause : new InvalidFiles(`${frozen}, so the server would not start again`)
     })
     notes.set("files", undefined)
+    if (logins.preventsStart) throw new InvalidFiles(logins.note?.text)
     if (pid !== this.#instance.pid) return changes
     this.#pid = pid
     if (changes.length === 0) this.#instance.configured.noteRunning()

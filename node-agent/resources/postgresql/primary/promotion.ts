@@ -74,7 +74,10 @@ export async function promote(
     )
   }
   const checkSettings = async (): Promise<void> => {
-    const problems = await instance.within("the check of the settings", signal, () => problemsOf(instance))
+    const problems = await instance.within("the check of the settings", signal, async () => {
+      const frozen = await instance.reloads.check()
+      return frozen === undefined ? await problemsOf(instance) : [frozen]
+    })
     if (problems.length > 0) throw new Error(problems.join("; "))
   }
   const replay = await instance.within("the first query", signal, () => replayIfAnswered(instance))

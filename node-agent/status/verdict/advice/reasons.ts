@@ -181,6 +181,10 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
     means: "A program, agent or unit of the service is missing, or cannot be run.",
     advice: "Install or repair it on the node, or correct its path in cluster.toml.",
   },
+  "invalid-settings": {
+    means: "A configuration file of the database has an error, so the server ignores the agent's settings.",
+    advice: "Correct the line that `quorumbeat status` names; the agent retries automatically.",
+  },
   "external-service": {
     means: "An external service that a resource needs is unreachable from the node, or denies it access.",
     advice: "`quorumbeat status` names the service; check the route to it and the node's credentials.",

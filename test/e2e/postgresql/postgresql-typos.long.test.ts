@@ -1,0 +1,87 @@
+// Errors in the configuration files of a running server. On real servers.
+
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
+import { expect, it } from "vitest"
+import { settingsFrozen } from "../../../node-agent/core/step/replica.ts"
+import type { Note } from "../../../node-agent/resources/notes.ts"
+import { signal } from "../../support/driver-context.ts"
+import { a1, a2, first, formPair, patiently, second, write } from "../../support/postgresql/pair.ts"
+import type { Server } from "../../support/postgresql/servers.ts"
+
+function addLine(server: Server, name: string, line: string): { place: string; repair: () => void } {
+  const file = join(server.data, name)
+  const before = readFileSync(file, "utf8")
+  appendFileSync(file, `${line}\n`)
+  return { place: `${file} line ${before.split("\n").length}`, repair: () => writeFileSync(file, before) }
+}
+
+async function noteOf(server: Server, topic: string): Promise<Note | undefined> {
+  await server.resource.monitor()
+  return server.resource.notes().find((each) => each.topic === topic)
+}
+
+it("[PG31] a standby that would ignore a reload is named, and is not promoted until the repair", async () => {
+  await formPair()
+  for (const line of ["wrok_mem = 64MB", "work_mem = 64 MB", "include 'absent.conf'"]) {
+    const { place, repair } = addLine(a2, "postgresql.conf", line)
+    const text = expect.stringContaining(place)
+    expect(await noteOf(a2, settingsFrozen)).toMatchObject({ effect: "no-failover", text })
+    expect(await a2.resource.obstacle()).toMatchObject({ detail: text })
+    repair()
+    expect(await noteOf(a2, settingsFrozen)).toBeUndefined()
+  }
+  await a1.resource.stop(signal)
+  const { place, repair } = addLine(a2, "postgresql.conf", "wrok_mem = 64MB")
+  await expect(a2.promote(second)).rejects.toThrow(place)
+  expect(await a2.ask("SELECT pg_is_in_recovery()")).toEqual(["t"])
+  await a2.resource.stop(signal)
+  expect(await a2.resource.obstacle()).toBeDefined()
+  repair()
+  expect(await a2.resource.obstacle()).toBeUndefined()
+  await a2.resource.start(signal)
+  // With these errors PostgreSQL applies the other lines.
+  addLine(a2, "postgresql.conf", "work_mem = 'much'\nmax_files_per_process = 500")
+  await a2.promote(second)
+})
+
+it("[PG31] an error that appears during a promotion ends it", async () => {
+  await formPair()
+  await a1.resource.stop(signal)
+  const promoted = a2.promote(second, a1).then(String, String)
+  await expect.poll(() => a2.ask("SELECT pg_is_in_recovery()"), patiently).toEqual(["f"])
+  const { place } = addLine(a2, "postgresql.conf", "wrok_mem = 64MB")
+  expect(await promoted).toContain(place)
+})
+
+it("[PG31] a discarded reload is repeated after the repair, even if no check saw the error", async () => {
+  await formPair()
+  await a2.resource.stop(signal)
+  const { repair } = addLine(a1, "postgresql.conf", "work_mem = 64 MB")
+  const changed = a1.resource.waitFor([], 0, signal)
+  await expect.poll(() => a1.log, patiently).toContain("no changes were applied")
+  await sleep(200)
+  repair()
+  await a1.resource.monitor()
+  await changed
+  await write(1)
+})
+
+it.each([
+  ["pg_hba.conf", "host all all 192.0.2.0/24 scram-sha256", "would not start again"],
+  ["pg_ident.conf", "map only-two", "logins that use a map"],
+])("[PG31] an error in %s is named without a reload", async (name, line, harm) => {
+  // PostgreSQL only warns about this line.
+  addLine(a1, "pg_hba.conf", "hostssl all all 192.0.2.0/24 scram-sha-256")
+  await a1.resource.start(signal)
+  await a1.promote(first)
+  await a1.resource.operations.checkRestart()
+  const { place, repair } = addLine(a1, name, line)
+  await expect
+    .poll(() => noteOf(a1, "login-files"), patiently)
+    .toMatchObject({ effect: "fault", text: expect.stringMatching(`${place} .*${harm}`) })
+  if (name === "pg_hba.conf") await expect(a1.resource.operations.checkRestart()).rejects.toThrow(place)
+  repair()
+  await expect.poll(() => noteOf(a1, "login-files"), patiently).toBeUndefined()
+})
