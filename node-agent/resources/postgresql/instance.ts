@@ -34,6 +34,7 @@ import { ConfiguredSettings } from "./operations/configured.ts"
 import { Reloads } from "./operations/reloads.ts"
 import { asOwner, editOwned, type Owner, ownerOf, readOwned, removeOwned } from "./owner.ts"
 import { CommitGuard } from "./primary/commit-guard.ts"
+import { Senders } from "./primary/senders.ts"
 import {
   Activity,
   hasHungProcesses,
@@ -58,8 +59,8 @@ import { limited } from "./verbs.ts"
 export interface ServerNetwork {
   /** The name of this node. */
   readonly node: string
-  /** All addresses that the cluster's nodes connect from, according to the current configuration. */
-  readonly addresses: () => readonly string[]
+  /** The addresses that the named node connects from, or all of the cluster's nodes, as currently configured. */
+  readonly addresses: (node?: string) => readonly string[]
   /**
    * Replication passwords, derived from the current ring keys. A primary sets the first one. An earlier
    * primary may have set one of the others.
@@ -120,6 +121,7 @@ export class Instance {
   readonly guard: CommitGuard = new CommitGuard(this)
   readonly configured: ConfiguredSettings = new ConfiguredSettings(this)
   readonly reloads: Reloads = new Reloads(this)
+  readonly senders: Senders = new Senders(this)
   /** Killed processes may be left, also by an earlier control process. Saves scanning all processes. */
   #mayHang = true
   #owner: Owner | undefined

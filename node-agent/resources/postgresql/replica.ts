@@ -29,6 +29,7 @@ import { PostgresqlOperations } from "./operations/operations.ts"
 import { Crashes } from "./primary/crashes.ts"
 import { markableOf } from "./primary/markable.ts"
 import { isReplica, promote } from "./primary/promotion.ts"
+import { senderAddress } from "./primary/senders.ts"
 import { shutDownCleanly } from "./primary/shutdown.ts"
 import { confirmationBy } from "./primary/waiting.ts"
 import { RoleCheck } from "./role-check.ts"
@@ -72,7 +73,8 @@ export class PostgresqlReplica implements ReplicaResource {
   constructor(config: PostgresqlResource, context: DriverContext) {
     const network = {
       node: context.environment.QUORUMBEAT_NODE ?? "",
-      addresses: () => addressesOf(context.nodes()),
+      addresses: (node?: string) =>
+        addressesOf(context.nodes().filter(({ name }) => node === undefined || name === node)),
       passwords: context.replicationPasswords,
       needs: () => {
         const nodes = context.nodes().filter(({ id }) => context.serviceNodes.includes(id))
@@ -225,12 +227,16 @@ export class PostgresqlReplica implements ReplicaResource {
       this.#noticeExit()
       const rows =
         await this.#instance.query(`SELECT '', pg_current_wal_flush_lsn(), pg_current_wal_insert_lsn(),
-        pg_size_bytes(current_setting('wal_segment_size')) UNION ALL
-        SELECT application_name, flush_lsn, replay_lsn, 0 FROM pg_stat_replication WHERE flush_lsn IS NOT NULL`)
+        pg_size_bytes(current_setting('wal_segment_size')), '' UNION ALL
+        SELECT application_name, flush_lsn, replay_lsn, 0, ${senderAddress}
+        FROM pg_stat_replication WHERE flush_lsn IS NOT NULL`)
       // Its standbys cannot follow such a server, and must not leave the in-sync set for that (SPEC PG21).
       if (!this.#isPromoting && (this.#check.promoted ?? this.#instance.pid) !== this.#instance.pid)
         throw new Error("the agent has not promoted this server")
-      const all = rows.map(([name = "", flushed = "", replayed = ""]) => {
+      const genuine = rows.filter(
+        ([name = "", , , , from = ""]) => !this.#instance.senders.isCopy(name, from),
+      )
+      const all = genuine.map(([name = "", flushed = "", replayed = ""]) => {
         return { name, offset: parsePosition(flushed), applied: parsePosition(replayed || flushed) }
       })
       this.#epoch ??= await this.#instance.epoch()

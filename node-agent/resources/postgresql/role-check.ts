@@ -108,6 +108,7 @@ export class RoleCheck {
     const awaited = await this.#durability.check(role)
     if (role === "replica") this.#instance.guard.checkStandby()
     else if (!isPromoting()) this.#instance.guard.checkPrimary(awaited)
+    await this.#instance.senders.check(role)
     const deaf = await this.#instance.housekeeping.checkListening(role)
     if (deaf !== undefined && role === "replica") return this.#standbyFinding(deaf)
     const isHolding = (): boolean => isPromoting() || this.#instance.guard.isWaiting

@@ -151,14 +151,14 @@ it("the owner's group can read all files of a primary whose data has group acces
   await a2.resource.start(signal)
   await a2.promote(second)
   expect(execFileSync("find", [a2.data, "-not", "-perm", "-g+r"], { encoding: "utf8" })).toBe("")
-  expect(existsSync(join(a2.data, "quorumbeat.pgpass"))).toBe(false)
+  expect(existsSync(join(a2.data, "pgsql_tmp.quorumbeat-pgpass"))).toBe(false)
 })
 
 it("a new copy has the group access of its primary", async () => {
   execFileSync("chmod", ["--recursive", "g+rX", a1.data])
   await formPair()
   const closed = execFileSync("find", [a2.data, "-not", "-perm", "-g+r"], { encoding: "utf8" })
-  expect(closed).toBe(`${a2.data}/quorumbeat.pgpass\n`)
+  expect(closed).toBe(`${a2.data}/pgsql_tmp.quorumbeat-pgpass\n`)
 })
 
 it("a user's symlink does not make the agent run programs as another user", () => {

@@ -215,7 +215,7 @@ describe("the agent", () => {
 
   it("[PG5] makes the password file private again", async () => {
     await formPair()
-    chmodSync(join(a2.data, "quorumbeat.pgpass"), 0o640)
+    chmodSync(join(a2.data, "pgsql_tmp.quorumbeat-pgpass"), 0o640)
     await a2.resource.monitor()
     await a1.ask("SELECT pg_terminate_backend(pid) FROM pg_stat_replication")
     await write(1)

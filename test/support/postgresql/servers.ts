@@ -86,7 +86,10 @@ export class Server {
       monitorTimeout: millis(5_000),
       monitorInterval: millis(10_000),
     } as const
-    const nodes = [1, 2, 3, 4].map((id) => ({ links: [{ host: `127.0.0.${id}` }] }) as unknown as NodeConfig)
+    // Connections on the loopback interface come from 127.0.0.1. So only a2 uses an address of its own.
+    const nodes = ["a2", "a1", "a3", "a4"].map(
+      (name, index) => ({ name, links: [{ host: `127.0.0.${index + 1}` }] }) as unknown as NodeConfig,
+    )
     const cluster = {
       environment: { QUORUMBEAT_NODE: this.name },
       nodes: () => nodes,

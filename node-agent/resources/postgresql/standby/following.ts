@@ -108,6 +108,7 @@ export function prepareConnection(
   const passfile = passfileOf(instance)
   if (!isPrivate(passfile)) removeOwned(instance.owner, passfile)
   editOwned(instance.owner, passfile, () => passfileEntry(password), 0o600)
+  removeOwned(instance.owner, earlierPassfileOf(instance))
   return connectionString({
     ...target,
     passfile,
@@ -120,7 +121,7 @@ export function prepareConnection(
 
 /** A primary needs no password file, which would only get into its backups. */
 export function removePassfile(instance: Instance): void {
-  removeOwned(instance.owner, passfileOf(instance))
+  for (const file of [passfileOf(instance), earlierPassfileOf(instance)]) removeOwned(instance.owner, file)
 }
 
 export function usesCurrentPassword(instance: Instance): boolean {
@@ -133,7 +134,11 @@ function isPrivate(file: string): boolean {
   return ((statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) === 0
 }
 
-const passfileOf = ({ data }: Instance): string => join(data, "quorumbeat.pgpass")
+/** `pg_basebackup` skips this prefix, so a backup cannot stream under this standby's name (SPEC PG32). */
+const passfileOf = ({ data }: Instance): string => join(data, "pgsql_tmp.quorumbeat-pgpass")
+
+/** Releases up to 0.4.0 keep the password here. */
+const earlierPassfileOf = ({ data }: Instance): string => join(data, "quorumbeat.pgpass")
 
 const passfileEntry = (password: string): string => `*:*:*:*:${password.replace(/[\\:]/g, "\\$&")}\n`
 

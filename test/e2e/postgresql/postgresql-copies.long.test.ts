@@ -1,0 +1,83 @@
+// Servers that are started from a copy of a standby. On real servers.
+
+import { execFileSync } from "node:child_process"
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { expect, it, onTestFinished } from "vitest"
+import { signal } from "../../support/driver-context.ts"
+import { a1, a2, formPair, patiently, write } from "../../support/postgresql/pair.ts"
+import { createServers, removeServers, type Server } from "../../support/postgresql/servers.ts"
+
+function spareServer(): Server {
+  const servers = createServers(3)
+  onTestFinished(() => removeServers(servers))
+  return servers[2] as Server
+}
+
+/** As on another machine, the path of the password file leads into the copy. */
+function startCopy(copy: Server, host = "127.0.0.2"): void {
+  const file = join(copy.data, "postgresql.auto.conf")
+  writeFileSync(file, readFileSync(file, "utf8").replaceAll(a2.data, copy.data).replace("127.0.0.2", host))
+  appendFileSync(file, "wal_receiver_status_interval = 1\n")
+  copy.startByHand()
+}
+
+async function startSnapshot(host?: string): Promise<Server> {
+  const copy = spareServer()
+  await a2.resource.stop(signal)
+  execFileSync("cp", ["--archive", a2.data, copy.data])
+  await a2.join(a1, "0.0.1.1")
+  startCopy(copy, host)
+  return copy
+}
+
+async function noteAfterWrite(): Promise<string | undefined> {
+  await write(1)
+  expect(await a1.resource.monitor()).toEqual({ kind: "primary" })
+  return a1.resource.notes().find(({ effect }) => effect === "unsafe")?.text
+}
+
+const overTcp = () => a1.ask("SELECT pid FROM pg_stat_replication WHERE client_addr IS NOT NULL ORDER BY pid")
+
+it("[PG32] a base backup of a standby cannot stream under its name", async () => {
+  await formPair()
+  const copy = spareServer()
+  a2.run("pg_basebackup", "-h", a2.socketFolder, "-p", "5544", "-c", "fast", "--no-sync", "-D", copy.data)
+  startCopy(copy)
+  await expect.poll(() => copy.log, patiently).toContain("no password supplied")
+  expect(await overTcp()).toHaveLength(1)
+})
+
+it("[PG32] a snapshot at another address is named, ended and not counted", async () => {
+  await formPair()
+  const copy = await startSnapshot(a1.socketFolder)
+  await expect.poll(overTcp, patiently).toHaveLength(1)
+  const genuine = await overTcp()
+  await expect.poll(noteAfterWrite, patiently).toContain("from the local socket under the name of a2")
+  await expect.poll(() => copy.log, patiently).toContain("terminating connection")
+  expect(await overTcp()).toEqual(genuine)
+  await a2.resource.stop(signal)
+  await expect.poll(overTcp, patiently).toEqual([])
+  expect(await noteAfterWrite()).toBeDefined()
+  expect((await a1.resource.progress()).replicas).toEqual([])
+})
+
+it("[PG32] of two servers at one address neither is ended, and a silent one is no copy", async () => {
+  await formPair()
+  const copy = await startSnapshot()
+  await expect.poll(overTcp, patiently).toHaveLength(2)
+  const both = await overTcp()
+  const receiver = Number((await copy.ask("SELECT pid FROM pg_stat_wal_receiver"))[0])
+  process.kill(receiver, "SIGSTOP")
+  try {
+    for (let checks = 0; checks < 4; checks += 1) {
+      await a1.ask("SET synchronous_commit = local \\; INSERT INTO written VALUES (1)")
+      await a1.resource.monitor()
+      expect(a1.resource.notes().filter(({ effect }) => effect === "unsafe")).toEqual([])
+    }
+  } finally {
+    process.kill(receiver, "SIGCONT")
+  }
+  await expect.poll(noteAfterWrite, patiently).toContain("from 127.0.0.1 under the name of a2")
+  expect(await overTcp()).toEqual(both)
+})
