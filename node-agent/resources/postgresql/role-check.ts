@@ -4,7 +4,13 @@ import { type AdjustedInstant, elapsed } from "../../../protocol/units.ts"
 import { promotionsBlocked } from "../../core/step/replica.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import type { Peer, RoleFinding } from "../replica.ts"
-import { blockedLogin, hindranceOf, noteOnCatalogs, noteOnPrepared } from "./adoption/hindrances.ts"
+import {
+  blockedLogin,
+  hindranceOf,
+  noteOnCatalogs,
+  noteOnLockedCatalog,
+  noteOnPrepared,
+} from "./adoption/hindrances.ts"
 import type { Instance } from "./instance.ts"
 import { DiskWatch } from "./primary/disk-watch.ts"
 import { Durability } from "./primary/durability.ts"
@@ -76,7 +82,12 @@ export class RoleCheck {
         // After the crash of a backend the server refuses connections for a while, and then is a standby.
         if (cause instanceof NotAccepting) return await this.#findClosed()
         const hindrance = await hindranceOf(this.#instance, cause)
-        if (hindrance !== undefined) return this.#findHindered(hindrance, isPromoting)
+        if (hindrance !== undefined) {
+          // Without a session, another query would only wait for another login.
+          const locked = cause instanceof Refused ? await noteOnLockedCatalog(this.#instance) : undefined
+          if (locked !== undefined) this.#instance.notes.set(promotionsBlocked, locked)
+          return this.#findHindered(hindrance, isPromoting)
+        }
         const isSilent = cause instanceof NoLogin && cause.failure === "unanswered"
         if (cause instanceof Refused || isSilent || attempt === attemptsMax) throw cause
         await sleep(attemptInterval)

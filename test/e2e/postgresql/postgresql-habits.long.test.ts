@@ -281,6 +281,26 @@ it("[PG29] a prepared transaction that holds the epoch is named, and rules out a
   expect(await noteOf(a1, "primary", promotionsBlocked)).toMatchObject({ fix: "ROLLBACK PREPARED 'lock'" })
 })
 
+it("[PG29] a prepared transaction is named whatever lock it holds on the epoch's catalogs", async () => {
+  a1.configured = { max_prepared_transactions: "2" }
+  a1.replaceAgent()
+  await a1.resource.start(signal)
+  await a1.promote(first)
+  const admin = clientOf(a1)
+  for (const lock of [
+    "SELECT FROM pg_db_role_setting FOR UPDATE",
+    "LOCK pg_db_role_setting IN EXCLUSIVE MODE",
+    "LOCK pg_db_role_setting",
+    "LOCK pg_authid",
+  ]) {
+    expect(await noteOf(a1, "primary", promotionsBlocked)).toBeUndefined()
+    for (const statement of ["BEGIN", lock, "PREPARE TRANSACTION 'x'"]) await admin.query(statement)
+    const note = await noteOf(a1, "primary", promotionsBlocked)
+    expect(note, lock).toMatchObject({ effect: "no-failover", fix: "ROLLBACK PREPARED 'x'" })
+    await admin.query("ROLLBACK PREPARED 'x'")
+  }
+})
+
 it("[PG20] a postmaster that hangs fails the check, although the agent's session works", async () => {
   await a1.resource.start(signal)
   await a1.promote(first)

@@ -75,15 +75,15 @@ const isRowBeingChanged = `(SELECT txid_status(now - half + ((s.xmax::text::bigi
 
 /**
  * The prepared transactions that the write of an epoch would wait for: they have locked the catalog of role
- * settings against writes, or have changed the role's row in it. After a savepoint, that row has a later
- * transaction ID than the prepared transaction.
+ * settings against writes, or have changed or locked the role's row in it. After a savepoint, that row has a
+ * later transaction ID than the prepared transaction.
  */
 const preparedQuery = `SELECT to_json(gid), to_json(quote_ident(database)) FROM pg_prepared_xacts p WHERE EXISTS (
   SELECT FROM pg_locks own JOIN pg_locks held USING (virtualtransaction)
   WHERE own.transactionid = p.transaction AND own.granted AND own.mode = 'ExclusiveLock'
     AND held.relation = 'pg_db_role_setting'::regclass
     AND (held.mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock')
-      OR held.mode = 'RowExclusiveLock' AND EXISTS (SELECT FROM pg_db_role_setting s
+      OR held.mode IN ('RowShareLock', 'RowExclusiveLock') AND EXISTS (SELECT FROM pg_db_role_setting s
         WHERE setrole = to_regrole('${role}') AND setdatabase = 0
           AND CASE WHEN age(s.xmax) BETWEEN 0 AND age(p.transaction) THEN ${isRowBeingChanged} END)))
   ORDER BY age(transaction) LIMIT 1`
@@ -98,6 +98,29 @@ export async function noteOnPrepared(
   return {
     effect: "no-failover",
     text: `a prepared transaction in database ${shownName(inDatabase)} locks the settings of the role ${role}, and every promotion would wait for it`,
+    fix: `ROLLBACK PREPARED ${literal(JSON.parse(name))}`,
+  }
+}
+
+/**
+ * The prepared transactions that keep the agent from reading a catalog. This uses no view, because those read
+ * catalogs themselves. System catalogs have OIDs below 16384, and shared ones belong to no database.
+ */
+const exclusiveQuery = `SELECT to_json(gid) FROM pg_prepared_xact() p, pg_lock_status() own, pg_lock_status() held
+  WHERE own.transactionid = p.transaction AND own.granted AND own.mode = 'ExclusiveLock'
+    AND held.virtualtransaction = own.virtualtransaction AND held.mode = 'AccessExclusiveLock'
+    AND held.relation < 16384 AND (held.database = 0 OR held.database IN
+      (SELECT datid FROM pg_stat_get_activity(pg_backend_pid())))
+  ORDER BY age(p.transaction) LIMIT 1`
+
+/** For a primary whose check is hindered, so that `noteOnPrepared` is not reached. */
+export async function noteOnLockedCatalog(instance: Instance): Promise<Note | undefined> {
+  // The hindrance is reported in any case.
+  const [[name] = []] = await instance.query(exclusiveQuery).catch(() => [])
+  if (name === undefined) return undefined
+  return {
+    effect: "no-failover",
+    text: "a prepared transaction locks a system catalog, and every promotion would wait for it",
     fix: `ROLLBACK PREPARED ${literal(JSON.parse(name))}`,
   }
 }
