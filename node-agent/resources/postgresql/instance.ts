@@ -59,7 +59,7 @@ import { limited } from "./verbs.ts"
 export interface ServerNetwork {
   /** The name of this node. */
   readonly node: string
-  /** The addresses that the named node connects from, or all of the cluster's nodes, as currently configured. */
+  /** The addresses that the named node, or any node, connects from in the current configuration. */
   readonly addresses: (node?: string) => readonly string[]
   /**
    * Replication passwords, derived from the current ring keys. A primary sets the first one. An earlier

@@ -6,6 +6,7 @@
  */
 import { reasonOf } from "../../../../protocol/result.ts"
 import { settingsFrozen } from "../../../core/step/replica.ts"
+import { wallNow } from "../../../host/kernel/clock.ts"
 import { failureOf } from "../../resource.ts"
 import { settingsInFiles } from "../adoption/server-settings.ts"
 import type { Instance } from "../instance.ts"
@@ -34,7 +35,7 @@ export class Reloads {
   }
 
   request(): void {
-    this.#dueSince = Date.now()
+    this.#dueSince = wallNow()
     signalServer(this.#instance.data, "SIGHUP")
   }
 
@@ -50,7 +51,7 @@ export class Reloads {
     const [loadedAt, place = ""] = row
     this.#note(place === "" ? undefined : JSON.parse(place))
     // An earlier control process may have asked for a reload.
-    if (this.#problem !== undefined) this.#dueSince ??= Date.now()
+    if (this.#problem !== undefined) this.#dueSince ??= wallNow()
     else if (due !== undefined && Number(loadedAt) < due) this.request()
     else if (due === this.#dueSince) this.#dueSince = undefined
     return this.#problem

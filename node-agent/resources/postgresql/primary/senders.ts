@@ -79,7 +79,7 @@ export class Senders {
     const firstOf = ({ pid }: Sender): Sender | undefined => earlier.find((each) => each.pid === pid)
     const alive = group.filter((each) => (firstOf(each) ?? each).repliedAt !== each.repliedAt)
     const isProven = alive.length > 1
-    // A sender that has replied earlier may have been left behind since, so a new one starts a new comparison.
+    // A sender that has replied may have been left behind since, so a new one restarts the comparison.
     this.#together.set(name, !isProven && group.every(firstOf) ? earlier : group)
     const isOwn = ({ address }: Sender): boolean => this.#addressesOf(name).includes(normalized(address))
     if (isProven) {

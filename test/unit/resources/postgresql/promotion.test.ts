@@ -14,6 +14,7 @@ test("[H7] a standby is not promoted if the right expires while its WAL is read"
   const stop = new AbortController()
   let hasExpired = false
   const instance = {
+    reloads: { check: async () => undefined },
     data,
     settings: () => ({ phase: "open" }),
     owner: { user: process.getuid?.(), group: process.getgid?.() },
