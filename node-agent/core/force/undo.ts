@@ -23,7 +23,6 @@
 
 import { epoch } from "../../../protocol/units.ts"
 import { learnMark, markToSend } from "../quorum/high-water.ts"
-import { ticketEpochOf } from "../replicated/in-sync.ts"
 import type { DurableState } from "../step/durable.ts"
 import { isForcedSet } from "../step/force-state.ts"
 import { report } from "../step/notices.ts"
@@ -67,7 +66,7 @@ export function withoutForce(state: DurableState): DurableState {
   // These histories are listed so that a replica need not keep their data in place if the other side
   // continues (`../service/replicas/marks.ts`).
   const undone = forced.flatMap((set) =>
-    [...new Set([set.history, markedHistory(set)])].map((history) => ({ service: set.service, history })),
+    [set.history, markedHistory(set)].map((history) => ({ service: set.service, history })),
   )
   const undoneHistories = [...(state.undoneHistories ?? []), ...undone].slice(-undoneMax)
   // A high-water mark is a position that a replica must have reached to be promoted. A mark of the undone
@@ -88,11 +87,11 @@ export function withoutForce(state: DurableState): DurableState {
 }
 
 /**
- * The history of the mark that an undone set leaves. Other sites undo nothing, and may bring back an earlier
- * set of the same history. So with a shared ticket, the mark has to be above that history (SPEC FQ8.2).
+ * The history of the mark that an undone set leaves. Other sites undo nothing, and neither does a member that
+ * has stored the end. They may bring back an earlier set of the same history, which must not end the doubt.
  */
-function markedHistory({ history = 0, number }: InSyncSet): number {
-  return ticketEpochOf(number) > 0 ? history + 1 : history
+function markedHistory({ history = 0 }: InSyncSet): number {
+  return history + 1
 }
 
 function hasShrunk(set: InSyncSet, { inSync }: NonNullable<DurableState["beforeForce"]>): boolean {

@@ -97,6 +97,23 @@ export const handingOverCourses = {
     need(inDoubt.length === 0, `the set is in doubt on ${inDoubt}`)
     return cluster
   },
+  "[FQ10] a doubt is above the histories that the replaced force has begun"() {
+    const cluster = forced(new ForcedCluster([3], "database"), 3, 1, 2)
+    const { world } = cluster
+    world.start(1)
+    need(
+      world.runUntil(() => world.host(1).disk?.openForce !== undefined, 5_000),
+      "n1 does not yield",
+    )
+    world.powerOff(1)
+    cluster.run(15)
+    const { history = 0 } = promoted(cluster, 3).world.host(3).disk?.inSync?.[0] ?? {}
+    world.powerOff(3)
+    world.start(1)
+    const doubt = forced(cluster, 1, 2, 3).world.host(1).disk?.doubts?.[0]?.history ?? 0
+    need(history > 0 && doubt > history, `a set of history ${history} would end the doubt of ${doubt}`)
+    return cluster
+  },
   "[FQ13] a later history of the returning nodes is doubted too"() {
     const cluster = new ForcedCluster([3], "database")
     const { world } = cluster

@@ -323,7 +323,12 @@ export const forceMutations: readonly Mutation[] = [
   missedIn(
     "force-set-revived",
     "[FQ8] an earlier set of the force does not end the doubt when another site brings it back",
-    ["force/undo.ts", "? history + 1 : history", "? history : history"],
+    ["force/undo.ts", "return history + 1", "return history"],
+  ),
+  missedIn(
+    "force-doubt-too-early",
+    "[FQ10] a doubt is above the histories that the replaced force has begun",
+    ["force/doubts.ts", "Math.max(force.at, node.wall)", "force.at"],
   ),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",
