@@ -74,7 +74,8 @@ export const handingOverCourses = {
     world.powerOff(6)
     cluster.run(25)
     world.heal()
-    cluster.isolate(1)
+    // Neither n1 nor n5 learns of the lapse.
+    for (const id of [1, 5]) cluster.isolate(id)
     world.start(6)
     cluster.run(5)
     world.start(2, 3, 4)

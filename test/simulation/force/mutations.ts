@@ -149,11 +149,12 @@ export const forceMutations: readonly Mutation[] = [
     "!abstainers.includes(id)",
     'obeyed !== "yields"',
   ]),
-  missedIn("force-ticket-retaken", "[FQ14] another site that loses the anchor leaves it the ticket", [
-    "step/force-changes.ts",
-    "force.anchor === self.id ? undefined",
-    "force.site !== self.site ? undefined",
-  ]),
+  missedIn(
+    "force-ticket-retaken",
+    "[FQ14] another site that loses the anchor leaves it the ticket",
+    ["step/force-changes.ts", "force.anchor === self.id ? undefined", "force.site !== self.site ? undefined"],
+    [notices, "if (!isStored && !forced.force.off.includes(to)) return", ""],
+  ),
   missedIn(
     "force-refuted-by-survivor",
     "[FQ7] nor does a node that only joins the survivor after the anchor was cut off",
