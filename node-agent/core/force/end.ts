@@ -8,8 +8,8 @@
  * 1. Ordinary votes give the site quorum and each ticket that it holds, so no right depends on the force.
  * 2. What was decided meanwhile is stored where a successor would look for it. If quorum needs the witness,
  *    the site's checkpoint there (the *memo*) is up to date. And a majority of the ticket's voters has each
- *    in-sync set (the replicas that have every acknowledged write) that the site has made at its current
- *    ticket epoch.
+ *    in-sync set (the replicas that have every acknowledged write) that the site has made under the
+ *    force.
  *
  * Enough voters must also answer for each ticket that the site may hold but does not, so that the services of
  * that ticket can still start afterwards.
@@ -21,7 +21,7 @@
  * rights as it would without a force.
  */
 
-import { viewStanding, winsTicket } from "../../../protocol/configuration/votes.ts"
+import { ticketMajority, viewStanding, winsTicket } from "../../../protocol/configuration/votes.ts"
 import { elapsed, type Instant } from "../../../protocol/units.ts"
 import { possibleOwners } from "../configuration/removed-services.ts"
 import { decidesAlone } from "../quorum/force-rules.ts"
@@ -36,7 +36,7 @@ import { persist } from "../step/step.ts"
 import { wantsToClaim, witnessInReach } from "../ticket/claim-policy.ts"
 import { isHeard, siteOf } from "../ticket/in-sync-sites.ts"
 import { memoText } from "../ticket/memo-text.ts"
-import { isOfThisGrant, isStoredByVoters } from "../ticket/set-reports.ts"
+import { reportsOn } from "../ticket/set-reports.ts"
 import { otherSitesOf, replicatedOn, storedSet } from "../ticket/set-voters.ts"
 import type { TicketState } from "../ticket/state.ts"
 import {
@@ -47,7 +47,7 @@ import {
   votesStatus,
   witnessVoter,
 } from "../ticket/votes.ts"
-import { doubtedHistories, isDoubted, isSetOf, knownSet, storeDoubts } from "./doubts.ts"
+import { doubtedHistories, isDoubted, isSetOf, storeDoubts } from "./doubts.ts"
 
 /** The tickets that this site and others may hold. */
 export function sharedTickets(node: ServiceState): readonly TicketState[] {
@@ -99,21 +99,18 @@ export function completeIfDue(step: ServiceStep): void {
 
 /**
  * Whether the witness would be the only voter that a successor shares with this membership, and would vouch
- * for a set that is out of date (SPEC FQ9.1). It gets no marks during a force, so it knows of no doubt. And a
- * site that does not hold the ticket cannot store its own sets there.
+ * for a set that is out of date (SPEC FQ9.1). It gets no marks during a force, so it knows of no doubt.
  */
 function wouldMisleadWitness(node: ServiceState, now: Instant): boolean {
   return node.config.services.some((service) => {
     const state = node.tickets.get(service.ticket)
-    if (service.replicas !== true || state === undefined || node.forced === undefined) return false
+    if (service.replicas !== true || state === undefined) return false
     if (!service.nodes.some((id) => siteOf(node, id) === node.self.site)) return false
-    const isInDoubt = isDoubted(node, service)
-    if (isInDoubt && node.view?.standing.kind === "needs-witness") return true
-    const isHeld = holdsTicket(node, state, now)
-    if (isInDoubt && isHeld && (ticketOfSitesUntil(node, state) ?? now) <= now) return true
+    if (!isDoubted(node, service)) return false
+    if (node.view?.standing.kind === "needs-witness") return true
+    if (holdsTicket(node, state, now) && (ticketOfSitesUntil(node, state) ?? now) <= now) return true
     // A site whose own quorum needs the witness does not count here either.
-    const isUntold = isInDoubt || (!isHeld && isSetOf(node, knownSet(node, service), node.forced.force))
-    return isUntold && !hasVoters(node, state, false)
+    return !hasVoters(node, state, false)
   })
 }
 
@@ -135,6 +132,7 @@ export function hasVotedTickets(step: ServiceStep): boolean {
   // witness must have no `reason` to refuse claims.
   const doesWitnessAnswer = failures === 0 && reason === undefined && lastReply > (node.forced?.since ?? now)
   return sharedTickets(node).every((state) => {
+    if (!areSetsStored(node, state)) return false
     // Not held here. If the site is about to ask for the ticket (`wantsToClaim`), the force stays until it
     // has it. And an ordinary claim must be possible, or the ticket's services could not start once the force
     // has ended. The witness counts only if it may give this site its vote (`witnessInReach`).
@@ -145,19 +143,28 @@ export function hasVotedTickets(step: ServiceStep): boolean {
         hasVoters(node, state, doesWitnessAnswer && witnessInReach(step, state))
       )
     // The site holds the ticket, perhaps only by the force. The unexpired votes at the current epoch must be
-    // a majority: those of the sites (`votesStatus`) and that of the witness. And a majority must have stored
-    // each in-sync set that this site has made at that epoch (`isOfThisGrant`). A set from an earlier epoch
-    // or another site is not waited for. An ordinary holder also begins with such a set, and the usual rules
-    // for a new holder apply to it (`set-reports.ts`).
+    // a majority: those of the sites (`votesStatus`) and that of the witness.
     const vote = state.votes.get(witnessVoter)
     const hasWitness = vote?.epoch === state.epoch && vote.until > now
-    const areSetsStored = replicatedOn(node, state.ticket).every((service) => {
-      const set = storedSet(node, service.name)
-      return set === undefined || !isOfThisGrant(node, state, set) || isStoredByVoters(node, service, set)
-    })
-    return (
-      areSetsStored && winsTicket(node.config, state.ticket, votesStatus(node, state, now).voters, hasWitness)
+    return winsTicket(node.config, state.ticket, votesStatus(node, state, now).voters, hasWitness)
+  })
+}
+
+/**
+ * Whether a majority of the ticket's voters has each set that the site has made under the force. They name
+ * their sets with their votes, and sites also do so with their heartbeats.
+ */
+function areSetsStored(node: ServiceState, state: TicketState): boolean {
+  return replicatedOn(node, state.ticket).every(({ name }) => {
+    const set = storedSet(node, name)
+    if (set === undefined || node.forced === undefined || !isSetOf(node, set, node.forced.force)) return true
+    const voters = reportsOn(state, name).flatMap(({ voter, number }) =>
+      number === set.number ? [voter] : [],
     )
+    const sites = otherSitesOf(node, state.ticket).filter(
+      (site) => node.sites.get(site)?.replicas.get(name)?.set?.number === set.number,
+    )
+    return 1 + new Set([...voters, ...sites]).size >= ticketMajority(node.config, state.ticket)
   })
 }
 

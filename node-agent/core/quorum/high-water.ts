@@ -94,7 +94,10 @@ export function isHigher(mark: HighWaterMark, other: HighWaterMark | undefined):
 }
 
 /** The service's highest mark of any history, as it is sent. */
-export function markToSend(node: QuorumState, service: HighWaterMark["service"]): HighWaterMark | undefined {
+export function markToSend(
+  node: Pick<QuorumState, "highWater">,
+  service: HighWaterMark["service"],
+): HighWaterMark | undefined {
   const known = node.highWater.get(service)
   if (known === undefined) return undefined
   const { source: _, ...mark } = known.highest

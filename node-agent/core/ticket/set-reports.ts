@@ -72,7 +72,10 @@ export function isOfThisGrant(node: TicketsState, state: TicketState, set: InSyn
   return siteOf(node, set.nodes[0]) === node.self.site
 }
 
-function reportsOn({ words = [], epoch: voteEpoch }: TicketState, name: ServiceName): readonly SetReport[] {
+export function reportsOn(
+  { words = [], epoch: voteEpoch }: TicketState,
+  name: ServiceName,
+): readonly SetReport[] {
   return words.filter((report) => report.service === name && report.epoch === voteEpoch)
 }
 

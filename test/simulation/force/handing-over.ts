@@ -115,6 +115,43 @@ export const handingOverCourses = {
     need(history > 0 && doubt > history, `a set of history ${history} would end the doubt of ${doubt}`)
     return cluster
   },
+  "[FQ9] a force stays until a majority has its set, although the votes arrive"() {
+    const cluster = promoted(forced(new ForcedCluster([1, 1], "database"), 2, 1), 2)
+    const { world } = cluster
+    const { network } = world
+    const send = network.send.bind(network)
+    // Only a message with a set is this long.
+    network.send = (from, sent, ...rest) =>
+      from.id === 2 && sent.bytes.length > 450 ? undefined : send(from, sent, ...rest)
+    world.start(1)
+    cluster.run(20)
+    need(world.core(2).forced !== undefined, "the force has ended")
+    network.send = send
+    need(
+      world.runUntil(() => world.core(2).forced === undefined, 20_000),
+      "the force does not end",
+    )
+    return cluster
+  },
+  "[FQ9] it also does if its site has lost the ticket"() {
+    const cluster = promoted(forced(new ForcedCluster([1, 1], "database"), 2, 1), 2)
+    const { world } = cluster
+    cluster.give(2, { kind: "service-stop", service: ledger })
+    cluster.run(10)
+    cluster.give(2, { kind: "maintenance-on", service: undefined, isLocal: true })
+    world.freeze(2)
+    cluster.run(8)
+    world.thaw(2)
+    cluster.run(15)
+    world.start(1)
+    need(
+      world.runUntil(() => world.core(2).forced === undefined, 20_000),
+      "the force does not end",
+    )
+    const [stored, made] = [1, 2].map((id) => world.host(id).disk?.inSync?.[0]?.number)
+    need(stored === made, `the force has ended while n1 has the set ${stored}`)
+    return cluster
+  },
   "[FQ13] a later history of the returning nodes is doubted too"() {
     const cluster = new ForcedCluster([3], "database")
     const { world } = cluster

@@ -273,7 +273,7 @@ export const forceMutations: readonly Mutation[] = [
   missedIn(
     "force-ends-without-ticket",
     "[FQ9] nor does it if the forced site lacks the data, and has left the ticket",
-    ["force/end.ts", "isUntold && !hasVoters(node, state, false)", "false"],
+    ["force/end.ts", "return !hasVoters(node, state, false)", "return false"],
   ),
   missedIn(
     "force-old-consent",
@@ -330,6 +330,11 @@ export const forceMutations: readonly Mutation[] = [
     "force-doubt-too-early",
     "[FQ10] a doubt is above the histories that the replaced force has begun",
     ["force/doubts.ts", "Math.max(force.at, node.wall)", "force.at"],
+  ),
+  missedIn(
+    "force-ends-unstored",
+    "[FQ9] a force stays until a majority has its set, although the votes arrive",
+    ["force/end.ts", "if (!areSetsStored(node, state)) return false", ""],
   ),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",
