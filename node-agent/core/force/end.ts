@@ -21,7 +21,7 @@
  * rights as it would without a force.
  */
 
-import { ticketMajority, viewStanding, winsTicket } from "../../../protocol/configuration/votes.ts"
+import { viewStanding, winsTicket } from "../../../protocol/configuration/votes.ts"
 import { elapsed, type Instant } from "../../../protocol/units.ts"
 import { possibleOwners } from "../configuration/removed-services.ts"
 import { decidesAlone } from "../quorum/force-rules.ts"
@@ -158,13 +158,12 @@ function areSetsStored(node: ServiceState, state: TicketState): boolean {
   return replicatedOn(node, state.ticket).every(({ name }) => {
     const set = storedSet(node, name)
     if (set === undefined || node.forced === undefined || !isSetOf(node, set, node.forced.force)) return true
-    const voters = reportsOn(state, name).flatMap(({ voter, number }) =>
-      number === set.number ? [voter] : [],
-    )
+    const hasNamed = (voter: string) =>
+      reportsOn(state, name).some((report) => report.voter === voter && report.number === set.number)
     const sites = otherSitesOf(node, state.ticket).filter(
-      (site) => node.sites.get(site)?.replicas.get(name)?.set?.number === set.number,
+      (site) => hasNamed(site) || node.sites.get(site)?.replicas.get(name)?.set?.number === set.number,
     )
-    return 1 + new Set([...voters, ...sites]).size >= ticketMajority(node.config, state.ticket)
+    return winsTicket(node.config, state.ticket, [node.self.site, ...sites], hasNamed(witnessVoter))
   })
 }
 

@@ -24,7 +24,7 @@
 import { epoch } from "../../../protocol/units.ts"
 import { learnMark, markToSend } from "../quorum/high-water.ts"
 import type { DurableState } from "../step/durable.ts"
-import { isForcedSet } from "../step/force-state.ts"
+import { isForcedSet, isSetSince } from "../step/force-state.ts"
 import { report } from "../step/notices.ts"
 import type { InSyncSet } from "../step/replica.ts"
 import { persist, type Step } from "../step/step.ts"
@@ -79,9 +79,9 @@ export function withoutForce(state: DurableState): DurableState {
     nodes: set.nodes,
     time: before.force.at,
   }))
-  // A primary that ran into the force has dropped replicas without telling a voter (SPEC FQ8.2).
-  const shrunk = (state.inSync ?? []).filter((set) => !forced.includes(set) && hasShrunk(set, before))
-  const added = [...marks, ...shrunk.map((set) => doubtOf(set.service, set, before.force))]
+  // A primary that ran into the force has changed its set without telling a voter (SPEC FQ8.2).
+  const changed = (state.inSync ?? []).filter((set) => !forced.includes(set) && isSetSince(set, before.force))
+  const added = [...marks, ...changed.map((set) => doubtOf(set.service, set, before.force))]
   const doubts = added.length > 0 ? withDoubts(state, added) : state.doubts
   return { ...rest, tickets, pledges, inSync, undoneHistories, doubts }
 }
@@ -92,11 +92,6 @@ export function withoutForce(state: DurableState): DurableState {
  */
 function markedHistory({ history = 0 }: InSyncSet): number {
   return history + 1
-}
-
-function hasShrunk(set: InSyncSet, { inSync }: NonNullable<DurableState["beforeForce"]>): boolean {
-  const { nodes = [] } = inSync?.find(({ service }) => service === set.service) ?? {}
-  return nodes.some((id) => !set.nodes.includes(id))
 }
 
 /** The in-sync sets that follow from a loss that was accepted under the force. */

@@ -1,5 +1,6 @@
 /** Courses in which the forced node, or the nodes that return, have missed what the other side decided. */
 
+import { hasQuorum } from "../../../node-agent/core/quorum/rights.ts"
 import { nodeId, siteId, ticketName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
 import { change } from "../../support/configurations.ts"
@@ -252,6 +253,43 @@ export const missedChangeCourses = {
     world.heal()
     cluster.run(20)
     return promoted(cluster, 1)
+  },
+  "[FQ8] so is one that grew, and shrank to what it was"() {
+    const cluster = new ForcedCluster([1, 2], "database")
+    const { world } = cluster
+    cluster.give(1, { kind: "service-move", service: ledger, to: nodeId(3) })
+    cluster.run(20)
+    world.powerOff(1, 2)
+    cluster.run(40)
+    world.witnessUp = false
+    need(isForcedSoon(cluster, 3, 1, 2), "refused")
+    cluster.run(15)
+    world.start(2)
+    cluster.run(25)
+    world.powerOff(2)
+    need(
+      world.runUntil(() => world.host(3).disk?.inSync?.[0]?.nodes.length === 1, 40_000),
+      "n2 stays in the set",
+    )
+    cluster.run(0.08)
+    world.powerOff(3)
+    cluster.run(15)
+    world.witnessUp = true
+    world.start(3)
+    need(
+      world.runUntil(() => hasQuorum(world.core(3), world.core(3).steppedAt), 60_000),
+      "n3 gets no quorum",
+    )
+    world.cut(3, "@witness")
+    world.start(2)
+    need(
+      world.runUntil(() => world.host(2).disk?.openForce === undefined, 8_000),
+      "n2 does not learn of the lapse",
+    )
+    world.powerOff(3)
+    cluster.run(60)
+    need(cluster.owners.length === 0, "promoted without accept-loss")
+    return cluster
   },
   "[FQ8] so is one that has dropped a survivor, which then loses its record"() {
     const cluster = new ForcedCluster([4], "database")

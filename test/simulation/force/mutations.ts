@@ -237,7 +237,7 @@ export const forceMutations: readonly Mutation[] = [
   ]),
   missedIn("force-shrunk-set-trusted", "[FQ8] a set that shrank under the force is doubted after a lapse", [
     "force/undo.ts",
-    "hasShrunk(set, before))",
+    "isSetSince(set, before.force))",
     "false)",
   ]),
   missedIn(
@@ -336,6 +336,11 @@ export const forceMutations: readonly Mutation[] = [
     "[FQ9] a force stays until a majority has its set, although the votes arrive",
     ["force/end.ts", "if (!areSetsStored(node, state)) return false", ""],
   ),
+  missedIn("force-regrown-set", "[FQ8] so is one that grew, and shrank to what it was", [
+    "force/undo.ts",
+    "isSetSince(set, before.force))",
+    "false)",
+  ]),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",
     "couldCompete(node, deaf)",
