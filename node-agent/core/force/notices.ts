@@ -70,8 +70,10 @@ import {
   announceOverlap,
   raiseOverlap,
   repeatForceNews,
+  repeatLapseTo,
   reportWritesSince,
   sendForceMessage,
+  settleLapse,
 } from "./overlap.ts"
 
 const noticeInterval = millis(250)
@@ -94,6 +96,7 @@ export function tickForce(step: ServiceStep): void {
   if (forced === undefined) {
     // When this node last acted is its evidence against a force that it hears of later.
     if (isActing(node, now)) noteActing(step)
+    if (node.durable.state.forceNews?.isOpen === true && hasOrdinaryVotes(node, now)) settleLapse(step)
     return
   }
   if (forced.undoneBy !== undefined) {
@@ -148,6 +151,7 @@ function whyUntenable(node: ServiceState, forced: HeldForce, now: Instant): stri
  */
 export function notePeerStart(step: ServiceStep, restarted: NodeId): void {
   const { forced } = step.node
+  repeatLapseTo(step, restarted)
   updateHeld(step.node, { restarted: [...new Set([...(forced?.restarted ?? []), restarted])] })
   if (forced === undefined || forced.uninformed.length === 0 || forced.undoneBy !== undefined) return
   const reason = `started before the force took effect: ${nameOf(step.node, restarted)}`
@@ -172,6 +176,16 @@ function isActing(node: ServiceState, now: Instant): boolean {
     if (boundTo(state, now) !== undefined || holdsTicket(node, state, now)) return true
   }
   return false
+}
+
+/** Whether the voters have decided on all rights of this site again, and so know later epochs than a force. */
+function hasOrdinaryVotes(node: ServiceState, now: Instant): boolean {
+  return (
+    hasQuorum(node, now) &&
+    sharedTickets(node).every(
+      (state) => holdsTicket(node, state, now) || holderHeard(node, state) !== undefined,
+    )
+  )
 }
 
 export function sendNotice(step: ServiceStep, to: NodeId): void {
@@ -204,7 +218,7 @@ export function onNotice(step: ServiceStep, from: NodeId, notice: Notice): void 
       return restarts || !isTooEarly(step, past) ? sendOutcome(step, from, force, past) : undefined
     }
     // This node neither refutes nor yields, so the sender stays cut off from it and keeps asking.
-    if (!mayYield(node, force, since)) return
+    if (!mayYield(node, force, since) || mayBeOutdated(node, force, from)) return
     // The sender is about to give the force up, which this node may just have done.
     if (sign !== undefined && sign.silence > anchorSilenceMax - 2 * noticeInterval) return
     // Both calls only raise an alert, if this node ran services or acknowledged writes during the force.
@@ -256,6 +270,13 @@ export function outcomeOf(
   const detail = `${self.name} was never off and continues; ${nameOf(node, anchor)} stops its services`
   raiseOverlap(step, { id, site, detail })
   return refuted
+}
+
+/** Whether a peer may be passing on a force that this node's force has replaced (SPEC FQ5.2). */
+function mayBeOutdated(node: ServiceState, { id, anchor, at }: Force, from: NodeId): boolean {
+  const held = node.forced?.force ?? awaitedForce(node)
+  if (held === undefined || held.id === id || from === anchor) return false
+  return held.anchor === anchor || (held.off.includes(anchor) && at < held.at)
 }
 
 /** Whether this node may obey a force that it cannot refute. */

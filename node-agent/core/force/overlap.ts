@@ -131,6 +131,8 @@ function judgeNews(step: ServiceStep, from: NodeId, { news, wall, doubted = [] }
   const { pastForce } = node.durable.state
   exceedForcedEpochs(step, site, news.until)
   doubtLaterSets(step, { id, anchor: from, at: news.from }, doubted)
+  // Only a named node can have acted beside the force.
+  if (news.off?.includes(node.self.id) === false) return
   // A force is `refuted` if a named node turned out to be running. A record of that is no sign that this node
   // obeyed the force.
   const hasYielded = node.forced?.force.id === id || (pastForce?.id === id && pastForce.outcome !== "refuted")
@@ -148,7 +150,23 @@ export function onForceNewsHeard(step: ServiceStep, from: NodeId, id: string): v
   const { forceNews } = step.node.durable.state
   if (forceNews?.news.id !== id || !forceNews.to.includes(from)) return
   const to = forceNews.to.filter((peer) => peer !== from)
-  persist(step, { forceNews: to.length > 0 ? { ...forceNews, to } : undefined })
+  persist(step, { forceNews: to.length > 0 || forceNews.isOpen ? { ...forceNews, to } : undefined })
+}
+
+/** A peer that has restarted may have lost its record, and with it the news of the lapse (SPEC FQ13.3). */
+export function repeatLapseTo(step: ServiceStep, peer: NodeId): void {
+  const { durable, sessions } = step.node
+  const { forceNews } = durable.state
+  if (forceNews?.isOpen !== true || forceNews.to.includes(peer)) return
+  // An older agent would take the news to mean that it was named.
+  if ((versionWith(sessions, peer) ?? 0) < abstainsForAnchor) return
+  persist(step, { forceNews: { ...forceNews, to: [...forceNews.to, peer] } })
+}
+
+/** From now on, the news is kept only for the peers that have not confirmed it. */
+export function settleLapse(step: Step): void {
+  const { news, to = [] } = step.node.durable.state.forceNews ?? {}
+  persist(step, { forceNews: news !== undefined && to.length > 0 ? { news, to } : undefined })
 }
 
 /**

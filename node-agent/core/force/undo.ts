@@ -122,8 +122,8 @@ export function afterUndo(step: Step, found: DurableState): void {
     return announceOverlap(step, { id, site, detail: `${detail}, so ${self.name} stopped its services` })
   // Otherwise only the nodes that were said to be off can tell whether they acted meanwhile. So they are told
   // when the force began and ended (`overlap.ts`).
-  const news = { id, site, from: at, until: wall, hasPromoted: forcedSets(found).length > 0 }
+  const news = { id, site, off, from: at, until: wall, hasPromoted: forcedSets(found).length > 0 }
   // A node that has not confirmed the news of an earlier force still lacks its doubts.
   const to = [...new Set([...off, ...(found.forceNews?.to ?? [])])]
-  persist(step, { forceNews: { news, to }, pastForce: { id, outcome: "lapsed" } })
+  persist(step, { forceNews: { news, to, isOpen: true }, pastForce: { id, outcome: "lapsed" } })
 }

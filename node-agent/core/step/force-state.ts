@@ -63,6 +63,8 @@ interface Lapse extends Pick<Force, "id" | "site"> {
   readonly from: WallTime
   readonly until: WallTime
   readonly hasPromoted: boolean
+  /** The named nodes. Missing before protocol 6, when only they get the news. */
+  readonly off?: readonly NodeId[]
 }
 
 export type ForceNews = Overlap | Lapse

@@ -1,6 +1,8 @@
 /** Courses in which the returning nodes must store what the force has done before they vote again. */
 
 import { doubtedServices } from "../../../node-agent/core/force/doubts.ts"
+import { service } from "../../support/config-builder.ts"
+import { selfLease } from "../../support/layouts.ts"
 import { ledger } from "../replicas/setup.ts"
 import { forced, need, promoted } from "./course-steps.ts"
 import { ForcedCluster } from "./troubles.ts"
@@ -150,6 +152,51 @@ export const handingOverCourses = {
     )
     const [stored, made] = [1, 2].map((id) => world.host(id).disk?.inSync?.[0]?.number)
     need(stored === made, `the force has ended while n1 has the set ${stored}`)
+    return cluster
+  },
+  "[FQ5] a lapsed force that a peer still passes on does not displace its successor"() {
+    const ticket = [{ name: "main", sites: ["west", "north"] }]
+    const services = [service(ledger, { ...selfLease, ticket: "main", nodes: ["n1", "n3", "n4"] })]
+    const cluster = forced(new ForcedCluster([1, 1, 2], "self-lease", { ticket, service: services }), 4, 3)
+    const { world } = cluster
+    cluster.reboot(4)
+    cluster.run(0.15)
+    for (const path of ["4>1", "4>2"]) world.cuts.add(path)
+    cluster.run(6)
+    need(cluster.force(4, 3)?.kind === "done", "refused")
+    const second = world.core(4).forced?.force.id
+    const stored = () => world.host(1).disk?.openForce?.id
+    world.cuts.add("1>2")
+    world.cuts.delete("4>1")
+    need(
+      world.runUntil(() => stored() === second, 2_000),
+      "n1 does not obey the second force",
+    )
+    world.cut(1, 4)
+    cluster.reboot(1)
+    world.cuts.delete("1>2")
+    cluster.run(4)
+    need(stored() === second, `n1 has stored the force ${stored()} in place of ${second}`)
+    return cluster
+  },
+  "[FQ13] a node that has lost its record confirms a lapse again"() {
+    const cluster = promoted(forced(new ForcedCluster([1, 1], "database"), 2, 1), 2)
+    const { world } = cluster
+    const isShown = () => cluster.status(2).peers.every(({ state }) => state === "alive")
+    cluster.reboot(2)
+    cluster.run(5)
+    world.cut(1, "@witness")
+    world.start(1)
+    need(world.runUntil(isShown, 9_000), "n1 is not shown as alive")
+    world.powerOff(1)
+    cluster.run(10)
+    world.loseDisk(1)
+    world.start(1)
+    need(world.runUntil(isShown, 9_000), "n1 is not shown as alive again")
+    need(
+      (world.host(1).disk?.doubts ?? []).length > 0,
+      "n1 is shown as alive without the doubt in its record",
+    )
     return cluster
   },
   "[FQ13] a later history of the returning nodes is doubted too"() {

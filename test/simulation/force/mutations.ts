@@ -341,6 +341,16 @@ export const forceMutations: readonly Mutation[] = [
     "isSetSince(set, before.force))",
     "false)",
   ]),
+  missedIn(
+    "force-outdated-obeyed",
+    "[FQ5] a lapsed force that a peer still passes on does not displace its successor",
+    [notices, "|| mayBeOutdated(node, force, from)", ""],
+  ),
+  missedIn("force-lapse-told-once", "[FQ13] a node that has lost its record confirms a lapse again", [
+    notices,
+    "repeatLapseTo(step, restarted)",
+    "",
+  ]),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",
     "couldCompete(node, deaf)",
