@@ -31,7 +31,7 @@ import { report } from "../step/notices.ts"
 import { hasUnreadOrders } from "../step/order-state.ts"
 import { nameOf } from "../step/step.ts"
 import { cannotRunServices } from "../ticket/edited-services.ts"
-import { isHeard, isPresentElsewhere } from "../ticket/in-sync-sites.ts"
+import { isHeard, isPresentElsewhere, siteOf } from "../ticket/in-sync-sites.ts"
 import { holderHeard } from "../ticket/reports/status.ts"
 import { holdsTicket, voteDuration } from "../ticket/votes.ts"
 import { hasVoters, sharedTickets } from "./end.ts"
@@ -137,6 +137,12 @@ export function refusalOf(
       "under-way",
       `quorum is forced on ${nameOf(node, anchor)}, and a cluster can have only one forced quorum. Bring back a node or the witness for either side. If ${nameOf(node, anchor)} has failed, name it too, and try again in a few seconds`,
     )
+  const uncovered = serviceBeyondReach(node, anchor)
+  if (uncovered !== undefined)
+    return refused(
+      "under-way",
+      `quorum was forced on ${nameOf(node, anchor)}, which may have run ${uncovered}, and this site cannot take that service over. Force a node of that site instead, or bring back a node or the witness for this one`,
+    )
   const needless = whyNeedless(node, now)
   if (needless !== undefined) return refused("unable", needless)
   const differing = [...node.sites.values()].find(
@@ -182,6 +188,18 @@ export function refusalOf(
   if (durable.problem !== undefined)
     return refused("unable", `this node cannot write its state: ${durable.problem}`)
   return undefined
+}
+
+/**
+ * A service that the replaced anchor may have run, and whose ticket this site may not hold (SPEC FQ1.4). The
+ * returning nodes would not yield that ticket, and so would act before they know what that force has done.
+ */
+function serviceBeyondReach(node: ServiceState, replaced: NodeId): string | undefined {
+  const site = siteOf(node, replaced) ?? node.self.site
+  return node.config.services.find(({ ticket, replicas }) => {
+    const { sites = [] } = node.config.tickets.find(({ name }) => name === ticket) ?? {}
+    return sites.includes(site) && !sites.includes(node.self.site) && (replicas === true || sites.length > 1)
+  })?.name
 }
 
 /**

@@ -10,7 +10,7 @@ export function forceWarning({ node, services }: NodeStatus, off: readonly strin
   return [
     `You assert that these nodes are powered off: ${names}. They will not be fenced.`,
     `If one of them is running, services run twice until it reaches ${node.name}. It then continues, and what was written here is given up.`,
-    `You also undertake to start them, or a reinstalled node, only while they can reach ${node.name} itself. That applies until enough voters have ended the forced quorum.`,
+    `You also undertake to start them, or a reinstalled node, only while they can reach ${node.name} itself. That applies until enough voters have ended the forced quorum, and afterwards too if it replaces one of another site.`,
     `For that, ${node.name} must be running, still have its state directory, and share a ring key with them.`,
     `Otherwise they cannot learn of the force: services may run twice, and a database may continue without what was written here.`,
     `${node.name} may have missed orders and configuration changes. A service that was stopped while it was away starts again.`,

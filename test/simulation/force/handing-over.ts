@@ -199,6 +199,15 @@ export const handingOverCourses = {
     )
     return cluster
   },
+  "[FQ1] a site does not replace a force whose database it cannot take over"() {
+    const ticket = [{ name: "south", sites: ["south"] }]
+    const services = [service(ledger, { ...selfLease, ticket: "south", nodes: ["n3", "n4"] })]
+    const cluster = forced(new ForcedCluster([2, 2], "database", { ticket, service: services }), 4, 3)
+    cluster.lose(2, 4)
+    const { message = "" } = cluster.force(1, 2, 3, 4) ?? {}
+    need(message.includes("this site cannot take that service over"), `the answer is: ${message}`)
+    return cluster
+  },
   "[FQ13] a later history of the returning nodes is doubted too"() {
     const cluster = new ForcedCluster([3], "database")
     const { world } = cluster

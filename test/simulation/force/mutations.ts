@@ -351,6 +351,11 @@ export const forceMutations: readonly Mutation[] = [
     "repeatLapseTo(step, restarted)",
     "",
   ]),
+  missedIn("force-beyond-reach", "[FQ1] a site does not replace a force whose database it cannot take over", [
+    "force/command.ts",
+    "serviceBeyondReach(node, anchor)",
+    "undefined",
+  ]),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",
     "couldCompete(node, deaf)",
