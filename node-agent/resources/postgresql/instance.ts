@@ -37,6 +37,7 @@ import { CommitGuard } from "./primary/commit-guard.ts"
 import { Senders } from "./primary/senders.ts"
 import {
   Activity,
+  endSilentLogins,
   hasHungProcesses,
   hungDisk,
   killServer,
@@ -101,6 +102,9 @@ const rejectingStatus = 1
 
 /** Time in ms after which the shared session leaves `template1`. `CREATE DATABASE` waits 5 s for that. */
 const templateTimeMax = 2_000
+
+/** Time in ms between two looks for connections that hold up a shutdown. */
+const silentLoginInterval = 100
 
 /** Makes PostgreSQL start as a standby. */
 const standbySignal = "standby.signal"
@@ -316,8 +320,14 @@ export class Instance {
   /** Performs a fast shutdown, as for a restart. */
   async shutDown(signal: AbortSignal): Promise<void> {
     signalServer(this.data, "SIGINT")
-    await this.within("the shutdown", signal, (own) => until(own, () => !this.isRunning || undefined))
+    await this.within("the shutdown", signal, (own) => this.untilExit(own))
     this.close()
+  }
+
+  /** Waits for a server that is shutting down. Clients that connect meanwhile cannot hold it up. */
+  async untilExit(signal: AbortSignal): Promise<void> {
+    const timer = setInterval(() => endSilentLogins(this.data), silentLoginInterval)
+    await until(signal, () => !this.isRunning || undefined).finally(() => clearInterval(timer))
   }
 
   /** From now on the server starts as a standby, whether by systemd, by hand or after a crash. */

@@ -148,6 +148,17 @@ export function hasLockedLogin(data: string, database: string): boolean {
     .some((title) => endings.some((ending) => title.endsWith(ending)))
 }
 
+/**
+ * Ends the processes of connections whose client has not sent its first packet. They have no title yet. Up to
+ * version 17, one that begins during a shutdown keeps the server from exiting for `authentication_timeout`.
+ */
+export function endSilentLogins(data: string): void {
+  const postmaster = runningServer(data)?.pid
+  if (postmaster === undefined) return
+  for (const pid of processesAt(realPathOf(data)))
+    if (pid !== postmaster && !titleOf(pid).startsWith("postgres: ")) sendSignal(pid, "SIGTERM")
+}
+
 /** Returns whether there is such a process. */
 export function signalProcess(data: string, kind: keyof typeof titles, name: NodeJS.Signals): boolean {
   const pid = processOf(data, kind)

@@ -205,6 +205,22 @@ it("[PG27] logins that take every connection stop no check, promotion or rejoin"
   expect(wasCopied(a1)).toBe(true)
 })
 
+it("[RS14] clients that connect during a shutdown and stay silent do not hold it up", async () => {
+  a1.timeout = 15_000
+  a1.replaceAgent()
+  await a1.resource.start(signal)
+  await a1.promote(first)
+  const sockets: Socket[] = []
+  const timer = setInterval(() => {
+    sockets.push(connectSocket(port, a1.peer("").address).on("error", () => undefined))
+  }, 2)
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy()
+  })
+  await a1.resource.demote(signal).finally(() => clearInterval(timer))
+  expect(a1.pid).toBe(0)
+})
+
 it("[PG27] a standby follows although the database postgres has no room for a client", async () => {
   await formPair()
   await a1.ask("ALTER DATABASE postgres CONNECTION LIMIT 0")

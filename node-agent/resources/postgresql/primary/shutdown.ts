@@ -68,7 +68,7 @@ export async function shutDownCleanly(instance: Instance, signal: AbortSignal): 
   // Either the server is gone already, or its shutdown checkpoint is on disk. So an immediate shutdown of the
   // remaining walsenders and the archiver causes no crash recovery.
   signalServer(instance.data, "SIGQUIT")
-  await waits.during("the exit of the server", () => until(signal, () => !instance.isRunning || undefined))
+  await waits.during("the exit of the server", () => instance.untilExit(signal))
   instance.close()
   if (!instance.isComplete) throw new Error("the server exited without a shutdown checkpoint")
 }
