@@ -178,7 +178,7 @@ function isActing(node: ServiceState, now: Instant): boolean {
   return false
 }
 
-/** Whether the voters have decided on all rights of this site again, and so know later epochs than a force. */
+/** Whether the voters have decided on all rights of this site again, at later epochs than a force. */
 function hasOrdinaryVotes(node: ServiceState, now: Instant): boolean {
   return (
     hasQuorum(node, now) &&
