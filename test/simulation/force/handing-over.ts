@@ -166,7 +166,9 @@ export const handingOverCourses = {
     need(cluster.force(4, 3)?.kind === "done", "refused")
     const second = world.core(4).forced?.force.id
     const stored = () => world.host(1).disk?.openForce?.id
-    world.cuts.add("1>2")
+    // n1 cannot ask, and so does not learn that the first force has lapsed.
+    for (const path of ["1>2", "1>4"]) world.cuts.add(path)
+    cluster.run(0.1)
     world.cuts.delete("4>1")
     need(
       world.runUntil(() => stored() === second, 2_000),
