@@ -34,6 +34,7 @@ import { cannotRunServices } from "../ticket/edited-services.ts"
 import { isHeard, isPresentElsewhere, siteOf } from "../ticket/in-sync-sites.ts"
 import { holderHeard } from "../ticket/reports/status.ts"
 import { holdsTicket, voteDuration } from "../ticket/votes.ts"
+import { isDoubted } from "./doubts.ts"
 import { hasVoters, sharedTickets } from "./end.ts"
 import { lockedOut, strangerHeard } from "./locked-out.ts"
 import { anchorSilence } from "./lost-anchor.ts"
@@ -141,7 +142,7 @@ export function refusalOf(
   if (uncovered !== undefined)
     return refused(
       "under-way",
-      `quorum was forced on ${nameOf(node, anchor)}, which may have run ${uncovered}, and this site cannot take that service over. Force a node of that site instead, or bring back a node or the witness for this one`,
+      `${uncovered} may have run under a forced quorum at another site, and this site cannot take that service over. Force a node of that site instead, or bring back a node or the witness for this one`,
     )
   const needless = whyNeedless(node, now)
   if (needless !== undefined) return refused("unable", needless)
@@ -196,9 +197,12 @@ export function refusalOf(
  */
 function serviceBeyondReach(node: ServiceState, replaced: NodeId): string | undefined {
   const site = siteOf(node, replaced) ?? node.self.site
-  return node.config.services.find(({ ticket, replicas }) => {
-    const { sites = [] } = node.config.tickets.find(({ name }) => name === ticket) ?? {}
-    return sites.includes(site) && !sites.includes(node.self.site) && (replicas === true || sites.length > 1)
+  return node.config.services.find((service) => {
+    const { sites = [] } = node.config.tickets.find(({ name }) => name === service.ticket) ?? {}
+    if (sites.includes(node.self.site)) return false
+    // After a lapse, only the doubt is left of the earlier force.
+    if (service.replicas === true) return sites.includes(site) || isDoubted(node, service)
+    return sites.includes(site) && sites.length > 1
   })?.name
 }
 

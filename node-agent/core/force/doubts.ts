@@ -7,7 +7,7 @@
  */
 
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import { type NodeId, wallTime } from "../../../protocol/units.ts"
+import { type NodeId, type SiteId, wallTime } from "../../../protocol/units.ts"
 import { sharesMarks } from "../../../protocol/version.ts"
 import { versionWith } from "../link/session.ts"
 import { sendSiteMessage } from "../link/site-messages.ts"
@@ -22,7 +22,7 @@ import { isPresentElsewhere, newestSet, siteOf } from "../ticket/in-sync-sites.t
 
 type SetFilter = (service: ServiceConfig, set: InSyncSet | undefined) => boolean
 
-/** Doubts the sets of the services that may run at the anchor's site. */
+/** Doubts the sets of the services whose ticket the anchor's site may hold. */
 export function doubtSets(
   step: ServiceStep,
   force: Pick<Force, "anchor" | "at">,
@@ -36,13 +36,18 @@ export function doubtSets(
     if (service.replicas !== true || !isAffected(service, set)) continue
     // A set from before release 0.4.0 has no history that a mark could exceed.
     if (set !== undefined && set.history === undefined) continue
-    if (site !== undefined && !service.nodes.some((id) => siteOf(node, id) === site)) continue
+    if (site !== undefined && !mayHoldTicket(node, service, site)) continue
     // The force may have begun histories until now, which another node can still bring back.
     const mark = doubtOf(service.name, set, { ...force, at: wallTime(Math.max(force.at, node.wall)) })
     if (highestHistory(node, service.name) < mark.history) shareMark(step, mark, node.self.id)
     // The caller may end an abstention next, which must not reach the disk before the doubt does.
     persist(step, { doubts: withDoubts(node.durable.state, [markToSend(node, service.name) ?? mark]) })
   }
+}
+
+/** A forced site that may hold the ticket answers for the service's doubts, even if it has no replica. */
+export function mayHoldTicket({ config }: ServiceState, { ticket }: ServiceConfig, site: SiteId): boolean {
+  return config.tickets.some(({ name, sites }) => name === ticket && sites.includes(site))
 }
 
 export function doubtOf(

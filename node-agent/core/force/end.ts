@@ -34,7 +34,7 @@ import { closeForce } from "../step/force-changes.ts"
 import type { ForceOutcome } from "../step/force-state.ts"
 import { persist } from "../step/step.ts"
 import { wantsToClaim, witnessInReach } from "../ticket/claim-policy.ts"
-import { isHeard, siteOf } from "../ticket/in-sync-sites.ts"
+import { isHeard } from "../ticket/in-sync-sites.ts"
 import { memoText } from "../ticket/memo-text.ts"
 import { reportsOn } from "../ticket/set-reports.ts"
 import { otherSitesOf, replicatedOn, storedSet } from "../ticket/set-voters.ts"
@@ -47,7 +47,7 @@ import {
   votesStatus,
   witnessVoter,
 } from "../ticket/votes.ts"
-import { doubtedHistories, isDoubted, isSetOf, storeDoubts } from "./doubts.ts"
+import { doubtedHistories, isDoubted, isSetOf, mayHoldTicket, storeDoubts } from "./doubts.ts"
 
 /** The tickets that this site and others may hold. */
 export function sharedTickets(node: ServiceState): readonly TicketState[] {
@@ -105,7 +105,7 @@ function wouldMisleadWitness(node: ServiceState, now: Instant): boolean {
   return node.config.services.some((service) => {
     const state = node.tickets.get(service.ticket)
     if (service.replicas !== true || state === undefined) return false
-    if (!service.nodes.some((id) => siteOf(node, id) === node.self.site)) return false
+    if (!mayHoldTicket(node, service, node.self.site)) return false
     if (!isDoubted(node, service)) return false
     if (node.view?.standing.kind === "needs-witness") return true
     if (holdsTicket(node, state, now) && (ticketOfSitesUntil(node, state) ?? now) <= now) return true

@@ -210,6 +210,39 @@ export const handingOverCourses = {
     need(message.includes("this site cannot take that service over"), `the answer is: ${message}`)
     return cluster
   },
+  "[FQ1] nor does it after that force has lapsed"() {
+    const ticket = [{ name: "south", sites: ["south"] }]
+    const services = [service(ledger, { ...selfLease, ticket: "south", nodes: ["n3", "n4"] })]
+    const cluster = forced(new ForcedCluster([2, 2], "database", { ticket, service: services }), 4, 3)
+    promoted(cluster, 4).reboot(4)
+    cluster.run(10)
+    cluster.lose(2, 4)
+    const { message = "" } = cluster.force(1, 2, 3, 4) ?? {}
+    need(message.includes("this site cannot take that service over"), `the answer is: ${message}`)
+    return cluster
+  },
+  "[FQ10] a doubt passes through a forced site that has no replica"() {
+    const ticket = [{ name: "main", sites: ["south", "north"] }]
+    const services = [service(ledger, { ...selfLease, ticket: "main", nodes: ["n3", "n4", "n5"] })]
+    const cluster = new ForcedCluster([1, 4], "database", { ticket, service: services })
+    const { world } = cluster
+    promoted(forced(cluster, 5, 2, 3, 4), 5).isolate(5)
+    cluster.run(1)
+    cluster.lose(5)
+    world.heal()
+    forced(cluster, 1, 2, 3, 4, 5).world.start(2, 3, 4)
+    // The anchor's datagrams to a node are lost from the moment at which that node has yielded.
+    const { network } = world
+    const send = network.send.bind(network)
+    network.send = (from, sent, ...rest) =>
+      from.id === 1 && world.host(sent.to).disk?.openForce ? undefined : send(from, sent, ...rest)
+    const areShown = () => cluster.status(1).peers.every(({ id, state }) => id === 5 || state === "alive")
+    need(world.runUntil(areShown, 9_000), "south is not shown as alive")
+    forced(cluster, 3, 1, 5).world.witnessUp = true
+    cluster.run(70)
+    need(cluster.owners.length === 0, "promoted without accept-loss")
+    return cluster
+  },
   "[FQ13] a later history of the returning nodes is doubted too"() {
     const cluster = new ForcedCluster([3], "database")
     const { world } = cluster

@@ -356,6 +356,11 @@ export const forceMutations: readonly Mutation[] = [
     "serviceBeyondReach(node, anchor)",
     "undefined",
   ]),
+  missedIn("force-doubt-dropped", "[FQ10] a doubt passes through a forced site that has no replica", [
+    "force/doubts.ts",
+    "!mayHoldTicket(node, service, site)",
+    "!service.nodes.some((id) => siteOf(node, id) === site)",
+  ]),
   missedIn("force-unreadable", "[FQ16] an anchor gives way to nodes that cannot read its notices", [
     "force/notices.ts",
     "couldCompete(node, deaf)",
