@@ -20,6 +20,7 @@ import {
   onJoin,
 } from "./membership.ts"
 import { nextPeerWork, onProbe, onProbeAnswered, onReachability, ringProbeBase, tickPeers } from "./peers.ts"
+import { isReserving } from "./sequence.ts"
 import { callForToken, hasTokenPath, onTokenAck, onTokenWanted, tokenPathOf } from "./token.ts"
 
 /** The ring's frames, except the token, which is handled by all layers. */
@@ -74,7 +75,8 @@ export function onRingFrame(step: RingStep, sender: Joining, frame: RingFrame): 
 export const ringDue = {
   booting: {
     run: endBooting,
-    next: ({ membership }) => (membership.kind === "booting" ? membership.until : undefined),
+    next: (node) =>
+      node.membership.kind === "booting" && !isReserving(node) ? node.membership.until : undefined,
   },
   /** Retransmission, silence of neighbours, loss of the token. */
   token: { run: watchRing, next: nextWatch },
