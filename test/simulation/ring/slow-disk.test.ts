@@ -5,7 +5,7 @@ import { configOf, selfLease } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"
 
 test.each([1, 2])("[R8] a slow disk costs no service when a node returns, seed %i", (seed) => {
-  const world = new World(configOf("1x2", { service: [service("web", selfLease)] }), { seed })
+  const world = new World(configOf("1x2", { service: [service("web", selfLease)] }), { seed, diskDelay: 500 })
   world.start()
   expect(world.runUntil(() => world.active("web").length === 1, 20_000)).toBe(true)
   const [owner = 0] = world.active("web")
@@ -13,7 +13,6 @@ test.each([1, 2])("[R8] a slow disk costs no service when a node returns, seed %
   world.powerOff(other)
   world.run(12_000)
   expect(world.active("web")).toEqual([owner])
-  Object.assign(world.options, { diskDelay: 500 })
   const before = world.log.length
   world.start(other)
   world.run(12_000)
