@@ -1,5 +1,6 @@
 // The crash of one process of a real primary, with the checks and jobs of the control process.
 
+import { mkdirSync, rmdirSync } from "node:fs"
 import { expect, it, vi } from "vitest"
 import { InstanceJobs } from "../../../node-agent/control/services/replica/instance-jobs.ts"
 import { failedCheck } from "../../../node-agent/resources/resource.ts"
@@ -85,6 +86,20 @@ it("[PG30] a crash recovery that hangs is a failure", async () => {
   process.kill(a1.pid, "SIGSTOP")
   expect(await outcome()).toMatchObject({ state: "failed", text: expect.stringContaining("no progress") })
   expect(await check()).not.toBe("primary")
+})
+
+it("[RS32] [PG30] a crash is a failure if the agent cannot write to the data directory", async () => {
+  const { check, outcome } = await watchPrimary()
+  // Like a full disk, this makes each edit of the file fail.
+  const draft = `${a1.data}/postgresql.auto.conf.quorumbeat`
+  mkdirSync(draft)
+  try {
+    await killBackend()
+    expect(await outcome()).toMatchObject({ state: "failed" })
+    expect(await check()).not.toBe("primary")
+  } finally {
+    rmdirSync(draft)
+  }
 })
 
 it("[PG30] a killed postmaster is no such crash", async () => {

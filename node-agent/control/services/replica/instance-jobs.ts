@@ -77,6 +77,8 @@ export class InstanceJobs {
   #refusal: { readonly text: string; readonly retryAt: number } | undefined
   /** The position of the primary when it went down in maintenance, where its data may have been replaced. */
   #before: Position | undefined
+  /** The epoch of the primary that did not come back after a crash. */
+  #failedEpoch: string | undefined
   #service: NodeStatus["services"][number] | undefined
   #node = ""
 
@@ -141,8 +143,9 @@ export class InstanceJobs {
     // A job has begun or ended during the check.
     if (found === undefined || this.#job !== before) return { kind: "primary" }
     const { operations } = this.#replica
-    const mayReturn = found.kind === "replica" && !this.#isMaintained && this.#kept.written() !== undefined
-    if (mayReturn && operations?.crash?.isRecovering()) {
+    const epoch = this.#kept.written()?.epoch
+    const mayReturn = !this.#isMaintained && epoch !== undefined && epoch !== this.#failedEpoch
+    if (found.kind === "replica" && mayReturn && operations?.crash?.isRecovering()) {
       if (before?.state !== "running") this.#run("reopen", () => this.#afterCrash(operations))
       return { kind: "primary" }
     }
@@ -243,7 +246,7 @@ export class InstanceJobs {
     const written = this.#kept.written()
     // The next check may come before this job has its turn.
     this.#isReturning = true
-    await this.#withPrimaryDown("it is recovering from the crash of a process", async (right, signal) => {
+    const recover = async (right: Right, signal: AbortSignal): Promise<void> => {
       for (let attempt = 1; ; attempt += 1) {
         await crash?.recover(signal)
         try {
@@ -256,9 +259,16 @@ export class InstanceJobs {
           if (signal.aborted || attempt === crashAttemptsMax) throw cause
         }
       }
-    }).finally(() => {
+    }
+    try {
+      await this.#withPrimaryDown("it is recovering from the crash of a process", recover)
+    } catch (cause) {
+      // The driver cannot be relied on to remember this, because its disk may be full.
+      this.#failedEpoch = written?.epoch
+      throw cause
+    } finally {
       this.#isReturning = false
-    })
+    }
   }
 
   /** SPEC RS31. */
