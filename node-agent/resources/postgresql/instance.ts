@@ -44,6 +44,7 @@ import {
   runningServer,
   signalServer,
   spawnServer,
+  withOutput,
 } from "./server.ts"
 import { Lost, NoLogin, NotAccepting, Refused, type Rows, type Session } from "./session.ts"
 import type { Needs, Settings } from "./settings.ts"
@@ -88,14 +89,6 @@ export interface Source extends Readonly<Record<string, string>> {
  * comparison that waits for a reply would take two hours to notice a WAN outage.
  */
 const keepalives = { keepalives_idle: "10", keepalives_interval: "5", tcp_user_timeout: "30000" }
-
-/** The log is opened and the variables are set as the owner, because the owner controls both. */
-export const withOutput = [
-  "sh",
-  "-c",
-  'exec >>"$1" 2>&1 && shift && eval "$EXPORTS" && unset EXPORTS && exec "$@"',
-  "sh",
-]
 
 /** The exit status of `pg_isready` for a server that cannot accept connections now (SQLSTATE 57P03). */
 const rejectingStatus = 1

@@ -42,6 +42,17 @@ export interface SpawnedServer {
   kill(): void
 }
 
+/** The descriptor on which a server that the agent starts inherits its data directory (SPEC PG32.1). */
+export const dataDescriptor = 9
+
+/** The log is opened and the variables are set as the owner, because the owner controls both. */
+export const withOutput = [
+  "sh",
+  "-c",
+  `exec >>"$1" 2>&1 ${dataDescriptor}<. && shift && eval "$EXPORTS" && unset EXPORTS && exec "$@"`,
+  "sh",
+]
+
 /** Starts a server that keeps running when this process exits. */
 export function spawnServer(
   data: string,

@@ -14,20 +14,21 @@ function spareServer(): Server {
   return servers[2] as Server
 }
 
-/** As on another machine, the path of the password file leads into the copy. */
-function startCopy(copy: Server, host = "127.0.0.2"): void {
-  const file = join(copy.data, "postgresql.auto.conf")
-  writeFileSync(file, readFileSync(file, "utf8").replaceAll(a2.data, copy.data).replace("127.0.0.2", host))
-  appendFileSync(file, "wal_receiver_status_interval = 1\n")
-  copy.startByHand()
-}
-
-async function startSnapshot(host?: string): Promise<Server> {
+async function takeSnapshot(): Promise<Server> {
   const copy = spareServer()
   await a2.resource.stop(signal)
   execFileSync("cp", ["--archive", a2.data, copy.data])
+  return copy
+}
+
+/** Starts a snapshot that finds the password, like one of a standby that the agent has not started. */
+async function startSnapshot(host = "127.0.0.2"): Promise<Server> {
+  const copy = await takeSnapshot()
   await a2.join(a1, "0.0.1.1")
-  startCopy(copy, host)
+  const file = join(copy.data, "postgresql.auto.conf")
+  writeFileSync(file, readFileSync(file, "utf8").replace("/proc/self/fd/9/", "").replace("127.0.0.2", host))
+  appendFileSync(file, "wal_receiver_status_interval = 1\n")
+  copy.startByHand()
   return copy
 }
 
@@ -43,9 +44,26 @@ it("[PG32] a base backup of a standby cannot stream under its name", async () =>
   await formPair()
   const copy = spareServer()
   a2.run("pg_basebackup", "-h", a2.socketFolder, "-p", "5544", "-c", "fast", "--no-sync", "-D", copy.data)
-  startCopy(copy)
+  copy.startByHand()
   await expect.poll(() => copy.log, patiently).toContain("no password supplied")
   expect(await overTcp()).toHaveLength(1)
+})
+
+it("[PG32] a file copy cannot confirm writes while its standby is down", async () => {
+  await formPair()
+  const copy = await takeSnapshot()
+  copy.startByHand()
+  await expect.poll(() => copy.log, patiently).toContain("no password supplied")
+  expect(await overTcp()).toEqual([])
+})
+
+it("[PG32] a standby that is restarted by hand streams again after the next check", async () => {
+  await formPair()
+  a2.run("pg_ctl", "-D", a2.data, "-w", "stop")
+  await expect.poll(overTcp, patiently).toEqual([])
+  a2.startByHand("max_wal_senders=20")
+  await expect.poll(() => a2.resource.monitor().then(overTcp), patiently).toHaveLength(1)
+  await write(1)
 })
 
 it("[PG32] a snapshot at another address is named, ended and not counted", async () => {

@@ -9,9 +9,8 @@ import { systemctl } from "../../systemd/systemctl.ts"
 import { isManaged } from "../agent-settings.ts"
 import { provideFile } from "../data/beside.ts"
 import { installationOf } from "../installation.ts"
-import { withOutput } from "../instance.ts"
 import { asOwner, editOwned, ownerOf, readOwned, removeOwned } from "../owner.ts"
-import { runningServer, type SpawnedServer, spawnServer } from "../server.ts"
+import { runningServer, type SpawnedServer, spawnServer, withOutput } from "../server.ts"
 
 export const serverQuestion = v.object({
   kind: v.literal("server"),

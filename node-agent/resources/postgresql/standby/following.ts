@@ -1,10 +1,7 @@
 /** Makes a standby stream from the primary, if the primary has all of the standby's WAL (SPEC PG3). */
-import { statSync } from "node:fs"
-import { join } from "node:path"
 import type { Peer } from "../../replica.ts"
 import { connectionString } from "../agent-settings.ts"
 import type { Instance, Source } from "../instance.ts"
-import { editOwned, readOwned, removeOwned } from "../owner.ts"
 import { signalProcess } from "../server.ts"
 import type { Session } from "../session.ts"
 import { until } from "../until.ts"
@@ -16,6 +13,7 @@ import {
   type Relation,
   relationOf,
 } from "./lineage.ts"
+import { storePassword } from "./password-file.ts"
 import { noteEpoch } from "./timelines.ts"
 
 /** Returns how the local WAL relates to the primary's. Streaming starts only if it is `contained`. */
@@ -105,42 +103,15 @@ export function prepareConnection(
   primary: Peer,
   { password, ...target }: Source,
 ): string {
-  const passfile = passfileOf(instance)
-  if (!isPrivate(passfile)) removeOwned(instance.owner, passfile)
-  editOwned(instance.owner, passfile, () => passfileEntry(password), 0o600)
-  removeOwned(instance.owner, earlierPassfileOf(instance))
   return connectionString({
     ...target,
-    passfile,
+    passfile: storePassword(instance, password),
     // Only the synchronization of slots uses it.
     dbname: "postgres",
     application_name: replicaName(instance.options.network.node, primary.epoch),
     tcp_user_timeout: String(receiverTimeout),
   })
 }
-
-/** A primary needs no password file, which would only get into its backups. */
-export function removePassfile(instance: Instance): void {
-  for (const file of [passfileOf(instance), earlierPassfileOf(instance)]) removeOwned(instance.owner, file)
-}
-
-export function usesCurrentPassword(instance: Instance): boolean {
-  const passfile = passfileOf(instance)
-  return isPrivate(passfile) && readOwned(passfile) === passfileEntry(instance.password)
-}
-
-/** libpq ignores a file that the group can read, as it can after a copy of data with group access. */
-function isPrivate(file: string): boolean {
-  return ((statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) === 0
-}
-
-/** `pg_basebackup` skips this prefix, so a backup cannot stream under this standby's name (SPEC PG32). */
-const passfileOf = ({ data }: Instance): string => join(data, "pgsql_tmp.quorumbeat-pgpass")
-
-/** Releases up to 0.4.0 keep the password here. */
-const earlierPassfileOf = ({ data }: Instance): string => join(data, "quorumbeat.pgpass")
-
-const passfileEntry = (password: string): string => `*:*:*:*:${password.replace(/[\\:]/g, "\\$&")}\n`
 
 /**
  * Time in ms for one connection attempt of the WAL receiver. It ignores `connect_timeout`, and TCP backs off

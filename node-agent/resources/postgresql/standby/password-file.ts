@@ -1,0 +1,60 @@
+/**
+ * The file from which a standby reads the replication password (SPEC PG5, PG32).
+ *
+ * A snapshot or a file copy of a standby has the same `primary_conninfo`, and so the same name at the primary.
+ * If it could log in, it would confirm commits that the real standby lacks. The setting therefore names the
+ * file through a descriptor that only a server started by the agent inherits.
+ */
+import { statSync } from "node:fs"
+import { join } from "node:path"
+import { tryOr } from "../../../../protocol/result.ts"
+import type { Instance } from "../instance.ts"
+import { editOwned, readOwned, removeOwned } from "../owner.ts"
+import { dataDescriptor } from "../server.ts"
+
+/** `pg_basebackup` skips files with this prefix. */
+const name = "pgsql_tmp.quorumbeat-pgpass"
+
+/** Releases up to 0.4.0 keep the password here. */
+const earlierName = "quorumbeat.pgpass"
+
+const throughDescriptor = `/proc/self/fd/${dataDescriptor}/${name}`
+
+/** Returns the path for `primary_conninfo`. */
+export function storePassword(instance: Instance, password: string): string {
+  const { owner, data } = instance
+  const file = join(data, name)
+  if (!isPrivate(file)) removeOwned(owner, file)
+  editOwned(owner, file, () => entryFor(password), 0o600)
+  removeOwned(owner, join(data, earlierName))
+  // The server's processes run in the data directory, so the plain name is enough.
+  return hasDescriptor(instance) ? throughDescriptor : name
+}
+
+/** A primary needs no password file, which would only get into its backups. */
+export function removePassfile({ owner, data }: Instance): void {
+  for (const each of [name, earlierName]) removeOwned(owner, join(data, each))
+}
+
+export function usesCurrentPassword(instance: Instance): boolean {
+  const file = join(instance.data, name)
+  const isFound = instance.settings().source.includes(throughDescriptor) === hasDescriptor(instance)
+  return isFound && isPrivate(file) && readOwned(file) === entryFor(instance.password)
+}
+
+/** A server that was started by hand or by an earlier release has none. The agent starts a stopped one. */
+function hasDescriptor({ pid, data }: Instance): boolean {
+  if (pid === undefined) return true
+  return tryOr(() => {
+    const held = statSync(`/proc/${pid}/fd/${dataDescriptor}`, { bigint: true })
+    const own = statSync(data, { bigint: true })
+    return held.dev === own.dev && held.ino === own.ino
+  }, false)
+}
+
+/** libpq ignores a file that the group can read, as it can after a copy of data with group access. */
+function isPrivate(file: string): boolean {
+  return ((statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) === 0
+}
+
+const entryFor = (password: string): string => `*:*:*:*:${password.replace(/[\\:]/g, "\\$&")}\n`
