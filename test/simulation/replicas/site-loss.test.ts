@@ -5,6 +5,7 @@ import { headline } from "../../../node-agent/cli/status/headline.ts"
 import {
   type InstanceNote,
   promotionsBlocked,
+  readOnly,
   settingsFrozen,
 } from "../../../node-agent/core/step/replica.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"
@@ -376,27 +377,29 @@ test.each([
   expect(verdicts()).toEqual(healthy)
 })
 
-test.each(["1x2", "2x1"] as const)(
-  "[RS30] %s: a note that blocks promotions is in the forecast, and prevents a move",
-  (layout) => {
-    const world = started(layout, layout === "1x2" ? {} : inSync)
-    const outcome = () => judge(answerAt(world, 1)).next_failure.outcome
-    until(world, () => outcome() === "survived")
-    note(world, 1, { topic: promotionsBlocked, effect: "no-failover", text: "a transaction is in the way" })
-    expect(outcome()).toBe("not-survived")
-    const move = (): void => {
-      if (layout === "2x1") moveTicket(world, 1, "south")
-      else world.command(1, { kind: "service-move", service: ledger, to: nodeId(2) })
-    }
-    move()
-    world.run(10_000)
-    expect(world.active(ledger)).toEqual([1])
-    note(world, 1)
-    expect(outcome()).toBe("survived")
-    move()
-    until(world, () => world.active(ledger)[0] === 2)
-  },
-)
+test.each([
+  ["1x2", promotionsBlocked, 1],
+  ["2x1", promotionsBlocked, 1],
+  ["1x2", readOnly, 2],
+  ["2x1", readOnly, 2],
+] as const)("[RS30] [PG33] %s: the note %s is in the forecast, and prevents a move", (layout, topic, id) => {
+  const world = started(layout, layout === "1x2" ? {} : inSync)
+  const outcome = () => judge(answerAt(world, 1)).next_failure.outcome
+  until(world, () => outcome() === "survived")
+  note(world, id, { topic, effect: "no-failover", text: "something is in the way" })
+  expect(outcome()).toBe("not-survived")
+  const move = (): void => {
+    if (layout === "2x1") moveTicket(world, 1, "south")
+    else world.command(1, { kind: "service-move", service: ledger, to: nodeId(2) })
+  }
+  move()
+  world.run(10_000)
+  expect(world.active(ledger)).toEqual([1])
+  note(world, id)
+  expect(outcome()).toBe("survived")
+  move()
+  until(world, () => world.active(ledger)[0] === 2)
+})
 
 test("[PG31] a primary that cannot change its settings does not survive the loss of its replica", () => {
   const world = started("1x2", {})

@@ -23,7 +23,7 @@ import {
 } from "../coordinator/candidates.ts"
 import { excludedText, reasonClause } from "../coordinator/reasons.ts"
 import { reachObstacle } from "../pointers/reach.ts"
-import { whyNoPromotion } from "../replicas/instance-notes.ts"
+import { whyNoPromotion, whyReadOnly } from "../replicas/instance-notes.ts"
 import type { ServiceState } from "../state.ts"
 import { hypothesisOf } from "./hypothesis.ts"
 import { planOf, strandedBy } from "./plan.ts"
@@ -141,16 +141,19 @@ export function lostToClients(
     : undefined
 }
 
-/** After such a move, neither the target nor the old primary could be promoted (SPEC PG29.3). */
+/** After such a move, no node could be promoted, or the target would take no writes (SPEC PG29.3, PG33). */
 function blockedPromotion(node: ServiceState, command: OperatorCommand): string | undefined {
   const isMoved = ({ name, ticket }: ServiceConfig, primary: NodeId): boolean =>
     command.kind === "ticket-move"
       ? command.ticket === ticket && command.to !== siteOf(node, primary)
       : command.kind === "service-move" && command.service === name && command.to !== primary
+  const isTarget = (id: NodeId): boolean =>
+    "to" in command && command.to === (command.kind === "ticket-move" ? siteOf(node, id) : id)
   for (const service of node.config.services.filter(({ replicas }) => replicas === true)) {
     const primary = newestSet(node, service)?.nodes[0]
     if (primary === undefined || !isMoved(service, primary)) continue
-    const reason = whyNoPromotion(node, service.name, primary)
+    const targets = service.nodes.filter(isTarget)
+    const reason = whyNoPromotion(node, service.name, primary) ?? whyReadOnly(node, service.name, targets)
     if (reason !== undefined) return reason
   }
   return undefined

@@ -27,7 +27,13 @@ import { markOf } from "../../ring/marks.ts"
 import { order, ringVersion } from "../../ring/token.ts"
 import { withinAscii } from "../../step/json.ts"
 import { report } from "../../step/notices.ts"
-import { type InstanceNote, type NoteEntry, noteEffects, promotionsBlocked } from "../../step/replica.ts"
+import {
+  type InstanceNote,
+  type NoteEntry,
+  noteEffects,
+  promotionsBlocked,
+  readOnly,
+} from "../../step/replica.ts"
 import { nameOf, withEntry } from "../../step/step.ts"
 import { isHeard, siteOf } from "../../ticket/in-sync-sites.ts"
 import type { RemoteSite } from "../../ticket/state.ts"
@@ -192,6 +198,20 @@ export function whyNoPromotion(
 ): string | undefined {
   const note = notesOn(node, service, primary).find(({ topic }) => topic === promotionsBlocked)
   return note && `on ${nameOf(node, primary)}: ${note.text}`
+}
+
+/** Any of these nodes may be promoted, so one that would be read-only is reason enough. */
+export function whyReadOnly(
+  node: ServiceState,
+  service: ServiceName,
+  ids: readonly NodeId[],
+): string | undefined {
+  const [reason] = ids.flatMap((id) =>
+    notesOn(node, service, id)
+      .filter(({ topic }) => topic === readOnly)
+      .map(({ text }) => `on ${nameOf(node, id)}: ${text}`),
+  )
+  return reason
 }
 
 function isFault({ effect }: InstanceNote): boolean {

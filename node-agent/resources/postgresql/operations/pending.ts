@@ -14,6 +14,7 @@ import type { Instance } from "../instance.ts"
 import { readOwned } from "../owner.ts"
 import { listed } from "./configured.ts"
 import { checkLoginFiles } from "./login-files.ts"
+import { checkReadOnly } from "./read-only.ts"
 
 /** Values are in the units of `pg_settings`. */
 export interface Change {
@@ -92,6 +93,7 @@ export class PendingRestart {
     this.#files = [...new Set([...this.#files, ...logins.files])]
     notes.set("login-files", logins.note)
     const frozen = await this.#instance.reloads.check()
+    if (frozen === undefined) await checkReadOnly(this.#instance)
     const changes = await this.#changes().catch((cause) => {
       const fix = "Find the error with: SELECT * FROM pg_file_settings WHERE error IS NOT NULL"
       if (!(cause instanceof InvalidFiles)) throw cause
