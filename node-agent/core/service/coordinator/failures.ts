@@ -13,6 +13,7 @@ import { failuresOn } from "../../replicated/apply.ts"
 import type { Message } from "../../replicated/messages.ts"
 import { order } from "../../ring/token.ts"
 import { withEntry } from "../../step/step.ts"
+import { newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 
@@ -42,7 +43,20 @@ export function pauseAfterFailure(
   if (count === 0 || mayRestartAtOnce(node, name, resource, count)) return
   const pause = millis(Math.min(pauseMin * 2 ** (count - 1), pauseMax))
   const others = node.pauses.get(name) ?? new Map<NodeId, Instant>()
-  node.pauses = withEntry(node.pauses, name, withEntry(others, on, after(now, pause)))
+  const earliest = mayReturnToOtherSite(node, name) ? after(now, millis(pauseMin)) : undefined
+  const prolonged = [...others].map(([id, end]) => [id, instant(Math.max(end, earliest ?? end))] as const)
+  node.pauses = withEntry(node.pauses, name, withEntry(new Map(prolonged), on, after(now, pause)))
+}
+
+/**
+ * Whether a switchover from another site can still be undone (SPEC RS41.4). The ticket returns only while all
+ * nodes here are in backoff. With starts that fail slowly, they would otherwise take turns for a long time.
+ */
+function mayReturnToOtherSite(node: ServiceState, name: ServiceName): boolean {
+  const service = node.config.services.find((each) => each.name === name)
+  const { predecessor, nodes = [] } = (service?.replicas === true && newestSet(node, service)) || {}
+  if (predecessor === undefined || !nodes.includes(predecessor)) return false
+  return siteOf(node, predecessor) !== node.self.site
 }
 
 /** Whether a service is restarted without a pause after `count` failures, the last one found by a monitor. */
