@@ -131,6 +131,8 @@ export interface Progress {
   readonly markable?: number | undefined
   /** The `identity` of its position, for the marks. */
   readonly identity?: string | undefined
+  /** Only for a kind that can block writes: they are blocked, and a client's commit is waiting. */
+  readonly isCommitWaiting?: boolean
   /** `applied`: how far a replica's readers see the data, where that can be less than it has stored. */
   readonly replicas: readonly { readonly name: string; readonly offset: number; readonly applied?: number }[]
 }

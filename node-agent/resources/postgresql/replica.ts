@@ -31,7 +31,7 @@ import { markableOf } from "./primary/markable.ts"
 import { isReplica, promote } from "./primary/promotion.ts"
 import { senderAddress } from "./primary/senders.ts"
 import { shutDownCleanly } from "./primary/shutdown.ts"
-import { confirmationBy } from "./primary/waiting.ts"
+import { confirmationBy, hasWaitingCommit } from "./primary/waiting.ts"
 import { RoleCheck } from "./role-check.ts"
 import { hungDisk } from "./server.ts"
 import { ifNotAccepting, type Rows } from "./session.ts"
@@ -248,7 +248,9 @@ export class PostgresqlReplica implements ReplicaResource {
       const flushed = parsePosition(flush)
       const inserted = parsePosition(insert)
       const markable = markableOf({ flushed, inserted, segmentBytes: Number(segment) })
-      return { offset: flushed, replicas, markable, identity: readControlFile(this.#instance.data).system }
+      const identity = readControlFile(this.#instance.data).system
+      const isCommitWaiting = this.#noted.includes(missing) && (await hasWaitingCommit(this.#instance))
+      return { offset: flushed, replicas, markable, identity, ...(isCommitWaiting && { isCommitWaiting }) }
     })
   }
 

@@ -8,7 +8,7 @@
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import { leavesSuccessor, successorWithin } from "../../core/replicated/in-sync.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
-import type { InstanceReport, Primary, ReplicaOrder } from "../../core/step/replica.ts"
+import { commitWaits, type InstanceReport, type Primary, type ReplicaOrder } from "../../core/step/replica.ts"
 import type { Environment } from "../environment.ts"
 import type { Host } from "../machine.ts"
 import { Instance } from "./instance.ts"
@@ -27,6 +27,8 @@ const connectedFor = 150
 const rejoinTime = 400
 const handoverTime = 500
 const preparationTime = 100
+
+const waitingCommit = { topic: commitWaits, effect: "info", text: "a commit waits" } as const
 
 interface ReplicationNetwork {
   readonly hosts: ReadonlyMap<NodeId, Host>
@@ -272,7 +274,16 @@ export class WorldReplicas {
   commit(host: Host, service: ServiceName, answer: () => void): void {
     const instance = this.instance(host.id, service)
     const length = lengthOf(instance.data)
-    this.#whilePrimary(host, instance, () => instance.acknowledged <= length, answer)
+    let isNoted = false
+    const waits = (): boolean => {
+      if (instance.isHeld && !isNoted) this.#tell(host, service, { kind: "notes", notes: [waitingCommit] })
+      isNoted ||= instance.isHeld
+      return instance.acknowledged <= length
+    }
+    this.#whilePrimary(host, instance, waits, () => {
+      if (isNoted) this.#tell(host, service, { kind: "notes", notes: [] })
+      answer()
+    })
   }
 
   /** Stops the primary of a failed start once a replica could take over, or after a timeout (SPEC RS42). */

@@ -4,7 +4,7 @@ import { appendFileSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { expect, it } from "vitest"
-import { settingsFrozen } from "../../../node-agent/core/step/replica.ts"
+import { readOnly, settingsFrozen } from "../../../node-agent/core/step/replica.ts"
 import type { Note } from "../../../node-agent/resources/notes.ts"
 import { signal } from "../../support/driver-context.ts"
 import { a1, a2, first, formPair, patiently, second, write } from "../../support/postgresql/pair.ts"
@@ -84,4 +84,32 @@ it.each([
   if (name === "pg_hba.conf") await expect(a1.resource.operations.checkRestart()).rejects.toThrow(place)
   repair()
   await expect.poll(() => noteOf(a1, "login-files"), patiently).toBeUndefined()
+})
+
+it("[PG33] a node whose files make transactions read-only is named, until the line is removed", async () => {
+  await formPair()
+  for (const [server, file] of [
+    [a2, "postgresql.conf"],
+    [a1, "postgresql.auto.conf"],
+  ] as const) {
+    const { place, repair } = addLine(server, file, "Default_Transaction_Read_Only = true")
+    await server.ask("SELECT pg_reload_conf()")
+    const named = { effect: "no-failover", text: expect.stringContaining(place) }
+    await expect.poll(() => noteOf(server, readOnly), patiently).toMatchObject(named)
+    repair()
+    await expect.poll(() => noteOf(server, readOnly), patiently).toBeUndefined()
+  }
+  await expect.poll(() => a1.ask("SHOW default_transaction_read_only"), patiently).toEqual(["off"])
+})
+
+it("[RS41] a primary that blocks writes reports a client's waiting commit", async () => {
+  await formPair()
+  const peer = { name: "a2", address: "127.0.0.3", epoch: first }
+  await a1.resource.waitFor([peer], 1, signal)
+  expect((await a1.resource.progress()).isCommitWaiting).toBeUndefined()
+  const written = write(1)
+  await expect.poll(async () => (await a1.resource.progress()).isCommitWaiting, patiently).toBe(true)
+  await a1.resource.waitFor([peer], 0, signal)
+  await written
+  expect((await a1.resource.progress()).isCommitWaiting).toBeUndefined()
 })

@@ -106,6 +106,17 @@ function startWrites(config: ClusterConfig): string | undefined {
   return outcome(world, serves(world, 2, 15_000), "the service did not start")
 }
 
+/** A firewall keeps the old primary from following the target, whose pooler takes long to fail. */
+function cannotFollow(config: ClusterConfig): string | undefined {
+  const world = beforeSwitchover(config)
+  breakPooler(world, [2], 8_000)
+  world.replicas.cuts.add("2>1")
+  moveService(world, 2)
+  if (!world.runUntil(() => isPromoted(world, 2), 5_000)) return "the target was not promoted"
+  const hasReturned = world.runUntil(() => isPromoted(world, 1), 30_000)
+  return outcome(world, hasReturned && serves(world, 1, 10_000), "the service did not return")
+}
+
 /** The old primary is rebooted, and has left the set long before it is back. */
 function returnsLater(config: ClusterConfig): string | undefined {
   const world = beforeSwitchover(config)
@@ -123,5 +134,6 @@ export const switchoverSchedules = {
   "second-target": { layout: "1x3", config: withPooler(), play: secondTarget },
   "site-fails-to-start": { layout: "2x2", config: withPooler(), play: siteFailsToStart },
   "start-writes": { layout: "1x2", config: withPooler(), play: startWrites },
+  "cannot-follow": { layout: "1x2", config: withPooler(), play: cannotFollow },
   "returns-later": { layout: "1x2", config: withPooler(), play: returnsLater },
 } satisfies Record<string, Schedule>

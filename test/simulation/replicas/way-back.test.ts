@@ -125,6 +125,18 @@ describe.each(Object.entries(firstResources))("with the kind %s", (_, first) => 
   })
 })
 
+test.each(Object.entries(clusters))(
+  "[RS41] on %s, PostgreSQL returns to an old primary that cannot follow the target",
+  (_, { layout, keys, targets }) => {
+    const world = beforeSwitchover(configOf(layout, withPooler(undefined, keys)))
+    breakPooler(world, targets, 8_000)
+    switchOver(world, targets[0])
+    expect(world.runUntil(() => phaseOn(world, 1) === "stopped", 20_000)).toBe(true)
+    world.replicas.cuts.add(`${targets[0]}>1`)
+    expectReturn(world, 90_000)
+  },
+)
+
 describe("on a pair", () => {
   const pair = (keys?: Plain): World => beforeSwitchover(configOf("1x2", withPooler(undefined, keys)))
 

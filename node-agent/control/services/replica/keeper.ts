@@ -95,7 +95,8 @@ export class ReplicaKeeper {
     this.waits = replica.waits ?? new Waits(context.log)
     this.waits.changed = () => this.#notes.reportChanges()
     const handover = new HandoverLog(context.log)
-    const noted = { notes: () => [...this.waits.notes, ...this.jobs.notes, ...(replica.notes?.() ?? [])] }
+    const own = () => [this.waits, this.jobs, this.#reporter].flatMap(({ notes }) => notes)
+    const noted = { notes: () => [...own(), ...(replica.notes?.() ?? [])] }
     this.#notes = new InstanceNotes(noted, (notes) => this.#report({ kind: "notes", notes }))
     this.#reporter = new InstanceReporter(replica, this.#interval, {
       role: () => this.#role,
@@ -237,6 +238,8 @@ export class ReplicaKeeper {
    */
   async awaitSuccessor(signal: AbortSignal): Promise<void> {
     if (!this.#isOpen || this.#context.serviceNodes.length < 2) return
+    this.#reporter.hasStartFailed = true
+    this.#notes.reportChanges()
     const deadline = after(monotonicNow(), successorWithin)
     const isOver = (): boolean =>
       signal.aborted ||
@@ -375,9 +378,11 @@ export class ReplicaKeeper {
     if (this.#current !== this.#startVerb) this.#current?.abort()
   }
 
-  /** Starts the instance as a replica, unless it is already running. */
-  async #ensureStarted(): Promise<void> {
+  /** Starts the instance as a replica, unless it is already running. `known` is the result of a new check. */
+  async #ensureStarted(known?: RoleFinding): Promise<void> {
     if (this.#starting !== undefined) return await this.#starting
+    // A failure is checked again before the instance is restarted for it.
+    if (known?.kind === "replica") return
     const found = await this.waits.during("the check of the instance", () => this.#find())
     if (found.kind === "replica") return
     await this.#startBy(() => this.#startAfter(found))
@@ -437,7 +442,7 @@ export class ReplicaKeeper {
     const found = await this.#find()
     // The service's monitor finds and stops a primary that has no right (SPEC S22).
     if (isOver() || found.kind === "primary" || this.jobs.leavesAlone(found)) return
-    await this.#ensureStarted()
+    await this.#ensureStarted(found)
     if (isOver() || order === this.#following) return
     const primary = order.primary && this.#peer(order.primary.node, order.primary.epoch)
     const follows = async (): Promise<boolean> => {

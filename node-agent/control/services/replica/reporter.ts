@@ -1,7 +1,7 @@
 /** Tells the core how far the local instance is: its position as a replica, and its progress as primary. */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Millis } from "../../../../protocol/units.ts"
-import type { InstanceReport } from "../../../core/step/replica.ts"
+import { commitWaits, type InstanceNote, type InstanceReport } from "../../../core/step/replica.ts"
 import type { DriverContext } from "../../../resources/context.ts"
 import type { ReplicaResource } from "../../../resources/replica.ts"
 import { detailsReporter } from "./details.ts"
@@ -21,17 +21,25 @@ interface Keeper extends Pick<DriverContext, "nodes">, Pick<InstanceJobs, "verif
 export class InstanceReporter {
   /** The offset in the latest progress report of this promotion. */
   offset: number | undefined
+  /** A later resource has failed to start, so no commit is worth giving up the way back (SPEC RS41.2). */
+  hasStartFailed = false
   readonly details: () => Promise<void>
   readonly #replica: ReplicaResource
   readonly #keeper: Keeper
   /** The in-sync set about which the core has last asked. */
   #asked: string | undefined
   #promotions = 0
+  #isCommitWaiting = false
 
   constructor(replica: ReplicaResource, interval: Millis, keeper: Keeper) {
     this.#replica = replica
     this.#keeper = keeper
     this.details = detailsReporter(replica, interval, keeper.report)
+  }
+
+  get notes(): readonly InstanceNote[] {
+    const isShown = this.#isCommitWaiting && !this.hasStartFailed && this.#keeper.role() === "primary"
+    return isShown ? [{ topic: commitWaits, effect: "info", text: "a commit waits for a replica" }] : []
   }
 
   /** Retries until the instance answers, or the core asks about another set. */
@@ -51,16 +59,19 @@ export class InstanceReporter {
     this.#promotions += 1
     const promotion = this.#promotions
     this.offset = undefined
+    this.#isCommitWaiting = false
+    this.hasStartFailed = false
     while (this.#keeper.role() === "primary" && promotion === this.#promotions) {
       const progress = await this.#replica.progress(epoch).catch(() => undefined)
       if (progress !== undefined && this.#keeper.role() === "primary") {
-        const { offset, replicas } = progress
-        this.offset = Math.max(offset, this.offset ?? 0)
-        const known = replicas.flatMap(({ name, ...reached }) => {
+        const { isCommitWaiting = false, ...reported } = progress
+        this.#isCommitWaiting = isCommitWaiting
+        this.offset = Math.max(reported.offset, this.offset ?? 0)
+        const known = reported.replicas.flatMap(({ name, ...reached }) => {
           const node = this.#keeper.nodes().find((each) => each.name === name)?.id
           return node === undefined ? [] : [{ node, ...reached }]
         })
-        this.#keeper.report({ kind: "progress", ...progress, replicas: known })
+        this.#keeper.report({ kind: "progress", ...reported, replicas: known })
       }
       await this.details()
       await sleep(this.#replica.progressInterval ?? progressInterval)

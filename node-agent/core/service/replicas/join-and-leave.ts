@@ -50,7 +50,7 @@ import type { ServiceState } from "../state.ts"
 import type { ServiceInView } from "./candidates.ts"
 import { hasNote } from "./instance-notes.ts"
 import { historyOfOpen } from "./marks.ts"
-import { blockingFor, mayDetachPredecessor } from "./predecessor.ts"
+import { isInTheWay, mayDetachPredecessor } from "./predecessor.ts"
 import { missingReplicas, promotabilityOf, reportedBy, shortfallOf } from "./sets.ts"
 
 /** Time in ms that a flapping replica, or one that was not asked, has to follow before it joins. */
@@ -125,7 +125,7 @@ export function whileRunning(
     member === predecessor &&
     !waitedFor.includes(member) &&
     (wasDetached(member) || mayDetachPredecessor(node, service, set, primary.fork)) &&
-    !hasLasted(node, blockingFor(node, running, member), now)
+    !isInTheWay(node, running, { predecessor: member, primary: owner }, now)
   const detached = set.nodes.filter((member) => needed.includes(member) || isWayBack(member))
   const nodes = set.nodes.filter((member) => [owner, ...waitedFor, ...detached].includes(member))
   // A node leaves, becomes detached or is waited for again. Any join starts over.

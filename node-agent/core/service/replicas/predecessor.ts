@@ -14,15 +14,16 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
 import { defaults } from "../../../../protocol/configuration/profiles.ts"
-import { millis, type NodeId } from "../../../../protocol/units.ts"
-import { reportsStandings } from "../../../../protocol/version.ts"
+import { type Instant, millis, type NodeId } from "../../../../protocol/units.ts"
+import { reportsStandings, reportsWaitingCommits } from "../../../../protocol/version.ts"
 import { isStoppedEverywhere } from "../../replicated/apply.ts"
 import { ringVersion } from "../../ring/token.ts"
-import type { InSyncSet, Position } from "../../step/replica.ts"
+import { commitWaits, type InSyncSet, type Position } from "../../step/replica.ts"
 import { isDeparting, isPresentElsewhere, newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
-import type { TimedCondition } from "../since.ts"
+import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { dataOn, positionOf, type ServiceInView } from "./candidates.ts"
+import { hasNote } from "./instance-notes.ts"
 
 /** Time in ms for a detached predecessor to restart and catch up, while a resource may have to write. */
 const restartsWithin = millis(5_000)
@@ -86,17 +87,33 @@ export function mayDetachPredecessor(
 }
 
 /**
- * How long a promoted successor blocks writes for a predecessor that does not catch up. The time is limited,
- * because a later resource may have to write in order to start.
+ * Whether the successor `primary` stops blocking writes for a predecessor that has not caught up. That ends
+ * the way back, so it is done only for a commit that waits: a later resource may have to write in order to
+ * start.
  */
+export function isInTheWay(
+  node: ServiceState,
+  situation: ServiceInView,
+  { predecessor, primary }: { readonly predecessor: NodeId; readonly primary: NodeId },
+  now: Instant,
+): boolean {
+  if (!hasLasted(node, blockingFor(node, situation, predecessor), now)) return false
+  if (!mayFollow(node, situation, predecessor) || ringVersion(node) < reportsWaitingCommits) return true
+  return hasNote(node, situation.service, primary, commitWaits)
+}
+
+/** How long a promoted successor blocks writes for its predecessor in any case. */
 export function blockingFor(node: ServiceState, situation: ServiceInView, id: NodeId): TimedCondition {
   const { service } = situation
   const patience = millis(service.patience ?? defaults.patience)
-  const mayFollow = isPresent(node, situation, id) && !isDeparting(node, service, id)
   return {
     what: `predecessor:${service.name}`,
-    wait: mayFollow ? millis(Math.max(restartsWithin, patience)) : patience,
+    wait: mayFollow(node, situation, id) ? millis(Math.max(restartsWithin, patience)) : patience,
   }
+}
+
+function mayFollow(node: ServiceState, situation: ServiceInView, id: NodeId): boolean {
+  return isPresent(node, situation, id) && !isDeparting(node, situation.service, id)
 }
 
 /**

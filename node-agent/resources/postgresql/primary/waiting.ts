@@ -208,6 +208,13 @@ export async function untilStandbysHaveAll(instance: Instance, signal: AbortSign
   )
 }
 
+/** Whether a commit other than the agent's own is waiting for a standby. */
+export async function hasWaitingCommit(instance: Instance): Promise<boolean> {
+  const rows = await instance.query(`SELECT 1 FROM pg_stat_activity
+    WHERE wait_event = 'SyncRep' AND application_name <> 'quorumbeat' LIMIT 1`)
+  return rows.length > 0
+}
+
 /** The name of a wait for these standbys. Each standby's name begins with that of its node. */
 export function confirmationBy(standbys: readonly string[]): string {
   const nodes = standbys.filter((name) => name !== missing).map((name) => name.split(" ")[0])
