@@ -147,6 +147,17 @@ describe("on a pair", () => {
     expectReturn(world, 3_000)
   })
 
+  test("[RS41] a kind that cannot block writes waits longer than `patience_ms` for the old primary", () => {
+    const world = beforeSwitchover(configOf("1x2", withPooler(firstResources.command)))
+    breakPooler(world, [2], 10_000)
+    slowRestart(world, 4_000)
+    moveService(world, 2)
+    expect(world.runUntil(() => isPromoted(world, 2), 5_000)).toBe(true)
+    world.run(2_500)
+    world.powerOff(2)
+    expectReturn(world)
+  })
+
   test("[RS41] a switchover does not wait for the old primary to restart", () => {
     const world = pair()
     world.replicas.unstartable.add(`1:${ledger}`)

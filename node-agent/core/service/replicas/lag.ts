@@ -24,6 +24,7 @@ import { elapsed, type Instant, type NodeId } from "../../../../protocol/units.t
 import { isHeard, isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { isReplicaExcused } from "../cut-off/awaited-replica.ts"
 import type { ServiceState } from "../state.ts"
+import { patienceForPredecessor } from "./predecessor.ts"
 import { promotabilityOf } from "./sets.ts"
 import type { Lag, Waits } from "./state.ts"
 
@@ -115,7 +116,7 @@ function limitsOf(
   // The ring has already excluded the node, so there is little to wait for.
   if (isLocal && node.view?.members.includes(id) !== true)
     return { standstill: absentReplicaTimeout, lag: absentReplicaTimeout }
-  const patience = service.patience ?? defaults.patience
+  const patience = patienceForPredecessor(node, service, id) ?? service.patience ?? defaults.patience
   // The node is at another site, which is heard and does not report it as a member.
   const isGone = !isLocal && isHeard(node, site) && !isPresentElsewhere(node, id)
   // The generous limits are only for a connected replica that is in sync. One that is to join must be close.

@@ -14,7 +14,7 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
 import { defaults } from "../../../../protocol/configuration/profiles.ts"
-import { type Instant, millis, type NodeId } from "../../../../protocol/units.ts"
+import { type Instant, type Millis, millis, type NodeId } from "../../../../protocol/units.ts"
 import { reportsStandings, reportsWaitingCommits } from "../../../../protocol/version.ts"
 import { isStoppedEverywhere } from "../../replicated/apply.ts"
 import { ringVersion } from "../../ring/token.ts"
@@ -24,8 +24,9 @@ import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { dataOn, positionOf, type ServiceInView } from "./candidates.ts"
 import { hasNote } from "./instance-notes.ts"
+import { setOf } from "./sets.ts"
 
-/** Time in ms for a detached predecessor to restart and catch up, while a resource may have to write. */
+/** Time in ms for a predecessor to restart and catch up, while a resource may have to write. */
 const restartsWithin = millis(5_000)
 
 export interface Predecessor {
@@ -47,7 +48,7 @@ export function predecessorOf(
   if (id === undefined || id === primary || !service.nodes.includes(id)) return undefined
   if (!set.nodes.includes(id) || dataOn(node, situation, id) === "lost") return { node: id, place: "outside" }
   const isLocal = siteOf(node, id) === node.self.site
-  const isHere = isPresent(node, situation, id)
+  const isHere = isPresent(node, id)
   // With `other_sites`, writes are to survive the loss of a site from the first one on, so they wait for it.
   const isDetached =
     (isLocal || (isHere && service.otherSites === undefined)) &&
@@ -78,12 +79,12 @@ function stoppedOnPurpose(
  */
 export function mayDetachPredecessor(
   node: ServiceState,
-  { resources: [first] }: ServiceConfig,
+  service: ServiceConfig,
   { floor }: InSyncSet,
   position: Position | undefined,
 ): boolean {
-  const canBlockWrites = kindNamedBy(first, node.kinds)?.replicas?.canBlockWrites === true
-  return canBlockWrites && ringVersion(node) >= reportsStandings && position?.epoch === floor.epoch
+  const mayDetach = canBlockWrites(node, service) && ringVersion(node) >= reportsStandings
+  return mayDetach && position?.epoch === floor.epoch
 }
 
 /**
@@ -98,22 +99,41 @@ export function isInTheWay(
   now: Instant,
 ): boolean {
   if (!hasLasted(node, blockingFor(node, situation, predecessor), now)) return false
-  if (!mayFollow(node, situation, predecessor) || ringVersion(node) < reportsWaitingCommits) return true
+  if (!mayFollow(node, situation.service, predecessor) || ringVersion(node) < reportsWaitingCommits)
+    return true
   return hasNote(node, situation.service, primary, commitWaits)
 }
 
 /** How long a promoted successor blocks writes for its predecessor in any case. */
-export function blockingFor(node: ServiceState, situation: ServiceInView, id: NodeId): TimedCondition {
-  const { service } = situation
-  const patience = millis(service.patience ?? defaults.patience)
-  return {
-    what: `predecessor:${service.name}`,
-    wait: mayFollow(node, situation, id) ? millis(Math.max(restartsWithin, patience)) : patience,
-  }
+export function blockingFor(node: ServiceState, { service }: ServiceInView, id: NodeId): TimedCondition {
+  return { what: `predecessor:${service.name}`, wait: timeToRestart(node, service, id) }
 }
 
-function mayFollow(node: ServiceState, situation: ServiceInView, id: NodeId): boolean {
-  return isPresent(node, situation, id) && !isDeparting(node, situation.service, id)
+/**
+ * How long a starting successor waits for this node, if it is a predecessor that cannot be detached.
+ * Undefined otherwise, and RS10 applies.
+ */
+export function patienceForPredecessor(
+  node: ServiceState,
+  service: ServiceConfig,
+  id: NodeId,
+): Millis | undefined {
+  const isStarting = node.activations.get(service.name)?.phase === "starting"
+  const isAwaited = isStarting && setOf(node, service)?.predecessor === id && !canBlockWrites(node, service)
+  return isAwaited ? timeToRestart(node, service, id) : undefined
+}
+
+function timeToRestart(node: ServiceState, service: ServiceConfig, id: NodeId): Millis {
+  const patience = millis(service.patience ?? defaults.patience)
+  return mayFollow(node, service, id) ? millis(Math.max(restartsWithin, patience)) : patience
+}
+
+function mayFollow(node: ServiceState, service: ServiceConfig, id: NodeId): boolean {
+  return isPresent(node, id) && !isDeparting(node, service, id)
+}
+
+function canBlockWrites({ kinds }: ServiceState, { resources: [first] }: ServiceConfig): boolean {
+  return kindNamedBy(first, kinds)?.replicas?.canBlockWrites === true
 }
 
 /**
@@ -133,6 +153,6 @@ export function isBeingSucceeded(node: ServiceState): boolean {
   })
 }
 
-function isPresent(node: ServiceState, { view }: ServiceInView, id: NodeId): boolean {
-  return view.members.includes(id) || isPresentElsewhere(node, id)
+function isPresent(node: ServiceState, id: NodeId): boolean {
+  return node.view?.members.includes(id) === true || isPresentElsewhere(node, id)
 }
