@@ -1,6 +1,6 @@
 /**
- * Finds `default_transaction_read_only` in the files of one node (SPEC PG33). The agent's own sessions override
- * it, so a promotion would succeed, and every client's write would fail.
+ * Finds `default_transaction_read_only` in the files of one node (SPEC PG33). The agent's own sessions
+ * override it, so a promotion would succeed, and every client's write would fail.
  */
 import { readOnly } from "../../../core/step/replica.ts"
 import type { Instance } from "../instance.ts"

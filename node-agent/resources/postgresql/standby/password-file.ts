@@ -1,9 +1,9 @@
 /**
  * The file from which a standby reads the replication password (SPEC PG5, PG32).
  *
- * A snapshot or a file copy of a standby has the same `primary_conninfo`, and so the same name at the primary.
- * If it could log in, it would confirm commits that the real standby lacks. The setting therefore names the
- * file through a descriptor that only a server started by the agent inherits.
+ * A snapshot or a file copy of a standby has the same `primary_conninfo`, and so the same name at the
+ * primary. If it could log in, it would confirm commits that the real standby lacks. The setting therefore
+ * names the file through a descriptor that only a server started by the agent inherits.
  */
 import { statSync } from "node:fs"
 import { join } from "node:path"

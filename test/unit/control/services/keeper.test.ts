@@ -5,7 +5,11 @@ import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { ReplicaKeeper } from "../../../../node-agent/control/services/replica/keeper.ts"
-import type { InstanceReport, ReplicaOrder } from "../../../../node-agent/core/step/replica.ts"
+import {
+  commitWaits,
+  type InstanceReport,
+  type ReplicaOrder,
+} from "../../../../node-agent/core/step/replica.ts"
 import { monotonicNow, nanosecondsOf } from "../../../../node-agent/host/kernel/clock.ts"
 import type { ReplicaResource } from "../../../../node-agent/resources/replica.ts"
 import { failureOf } from "../../../../node-agent/resources/resource.ts"
@@ -39,7 +43,10 @@ function keeperOf(more: Partial<ReplicaResource> = {}) {
       if (!hanging.has(verb)) finish()
     })
   }
-  const context = contextOf(runtimeDirectory, { nodes: () => config.nodes })
+  const context = contextOf(runtimeDirectory, {
+    nodes: () => config.nodes,
+    serviceNodes: config.nodes.map(({ id }) => id),
+  })
   const replica: ReplicaResource = {
     start: (signal) => act("start", signal, undefined, "replica"),
     stop: (signal) => act("stop", signal, undefined, "stopped"),
@@ -379,6 +386,22 @@ test("[RS31] a replica that an operator stops between two checks stays stopped",
   keeper.follow({ kind: "maintain", isOn: true })
   keeper.follow(follow())
   keeper.beReplica()
+  await eventually(() => keeper.jobs.notes[0])
+  // The first check has still found it running.
+  expect(verbs).toEqual([`follow n1 ${address} 0.0.1.2`])
+  keeper.end()
+})
+
+test("[RS31] a stopped replica is not started if maintenance begins during its check", async () => {
+  let checks = 0
+  const { keeper, verbs } = keeperOf({
+    monitor: async () => {
+      if (++checks === 2) keeper.follow({ kind: "maintain", isOn: true })
+      return { kind: "stopped" }
+    },
+  })
+  keeper.follow(follow())
+  keeper.beReplica()
   await eventually(() => keeper.jobs.notes[0] ?? verbs[0])
   expect(verbs).toEqual([])
   keeper.end()
@@ -484,4 +507,17 @@ test("[RS30.1] a start that waits for the in-sync set tells the core so", async 
   await expect(start).rejects.toThrow("cancelled")
   expect(notes()).toEqual([])
   keeper.end()
+})
+
+test("[RS41] a waiting commit is reported, until a later resource has failed to start", async () => {
+  const { keeper, told } = keeperOf({
+    progress: async () => ({ offset: 9, replicas: [], isCommitWaiting: true }),
+  })
+  onTestFinished(() => keeper.end())
+  const topics = () => told.findLast((each) => each.kind === "notes")?.notes.map(({ topic }) => topic)
+  keeper.follow(waitFor("0.1.1", 2))
+  await keeper.primary.start(right, signal)
+  await eventually(() => topics()?.includes(commitWaits) || undefined)
+  await keeper.awaitSuccessor(signal)
+  expect(topics()).toEqual([])
 })
