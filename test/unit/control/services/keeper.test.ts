@@ -386,6 +386,8 @@ test("[RS31] a replica that an operator stops between two checks stays stopped",
   keeper.follow({ kind: "maintain", isOn: true })
   keeper.follow(follow())
   keeper.beReplica()
+  await eventually(() => verbs[0])
+  keeper.follow(follow())
   await eventually(() => keeper.jobs.notes[0])
   // The first check has still found it running.
   expect(verbs).toEqual([`follow n1 ${address} 0.0.1.2`])
