@@ -118,6 +118,8 @@ export function patienceForPredecessor(
   service: ServiceConfig,
   id: NodeId,
 ): Millis | undefined {
+  // Another site also releases the ticket when its primary has failed, and a failover must not wait longer.
+  if (siteOf(node, id) !== node.self.site) return undefined
   const isStarting = node.activations.get(service.name)?.phase === "starting"
   const isAwaited = isStarting && setOf(node, service)?.predecessor === id && !canBlockWrites(node, service)
   return isAwaited ? timeToRestart(node, service, id) : undefined
