@@ -7,6 +7,7 @@
  */
 
 import { addressesOf } from "../../../protocol/configuration/node-addresses.ts"
+import { attempt } from "../../../protocol/result.ts"
 import type { Millis } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import type { InstanceDetails, InstanceNote, Keep, Position } from "../../core/step/replica.ts"
@@ -41,6 +42,7 @@ import { noteSetAside } from "./standby/copying.ts"
 import { follow, followNobody, replicaName } from "./standby/following.ts"
 import { positionOf } from "./standby/position.ts"
 import { Rejoining } from "./standby/rejoining.ts"
+import { noteUnopened } from "./standby/timelines.ts"
 import { parsePosition } from "./standby/wal.ts"
 import { cancellable, limited, question } from "./verbs.ts"
 import { Work } from "./work.ts"
@@ -67,6 +69,8 @@ export class PostgresqlReplica implements ReplicaResource {
   #isPromoting = false
   /** Epoch of this process's last promotion. It is not visible in the database until the primary is open. */
   #epoch: string | undefined
+  /** The timeline before the last promotion, as long as writes have been blocked ever since (SPEC PG4.4). */
+  #blockedAfter: number | undefined
   /** The postmaster at the last call of `progress`. */
   #seenPid: number | undefined
 
@@ -151,7 +155,18 @@ export class PostgresqlReplica implements ReplicaResource {
       this.#check.replay.clear()
       this.#consumers.close()
       if (!this.#adoption.isPending) await this.#instance.end()
+      // Without this record, a rejoin assumes acknowledged writes. That is safe, so a failure is ignored.
+      attempt(() => this.#noteIfAlwaysBlocked())
     })
+  }
+
+  #noteIfAlwaysBlocked(): void {
+    const before = this.#blockedAfter
+    this.#blockedAfter = undefined
+    if (before === undefined || this.#epoch === undefined) return
+    const history = this.#instance.wal.history()
+    const isOwnTimeline = history.at(-2)?.timeline === before
+    if (isOwnTimeline) noteUnopened(this.#instance, history, this.#epoch)
   }
 
   monitor(): Promise<RoleFinding> {
@@ -250,6 +265,8 @@ export class PostgresqlReplica implements ReplicaResource {
       const markable = markableOf({ flushed, inserted, segmentBytes: Number(segment) })
       const identity = readControlFile(this.#instance.data).system
       const isCommitWaiting = this.#noted.includes(missing) && (await hasWaitingCommit(this.#instance))
+      // A client that cancels its wait is told that the commit has succeeded.
+      if (isCommitWaiting) this.#blockedAfter = undefined
       return { offset: flushed, replicas, markable, identity, ...(isCommitWaiting && { isCommitWaiting }) }
     })
   }
@@ -285,6 +302,7 @@ export class PostgresqlReplica implements ReplicaResource {
     const replicas = lacking > 0 ? [...names, missing] : names
     return cancellable(signal, async () => {
       this.#noted = replicas
+      if (lacking === 0) this.#blockedAfter = undefined
       // During a promotion, data that the agent has never run is that of an unfinished initdb.
       if (!this.#instance.hasData || (this.#isPromoting && this.#adoption.isPending)) return
       if (this.#adoption.isPending) await this.#adoption.beforePromotion(signal)
@@ -310,9 +328,17 @@ export class PostgresqlReplica implements ReplicaResource {
           throw new Error(`the data in ${this.#instance.data} has disappeared`)
         if (!this.#instance.hasData) await this.#create(signal)
         await this.#instance.within("the creation of slots", signal, () => reserveSlots(this.#instance))
-        await this.#instance.reloads.needed(signal, (own) =>
-          promote(this.#instance, right.epoch, () => this.#context.rightUntil(right), own, this.#reported),
-        )
+        const before = this.#instance.wal.history().at(-1)?.timeline
+        const lists = [this.#noted, this.#instance.settings().waitsFor]
+        this.#blockedAfter = lists.every((each) => each.includes(missing)) ? before : undefined
+        await this.#instance.reloads
+          .needed(signal, (own) =>
+            promote(this.#instance, right.epoch, () => this.#context.rightUntil(right), own, this.#reported),
+          )
+          .catch((cause) => {
+            this.#blockedAfter = undefined
+            throw cause
+          })
         this.#check.replay.clear()
         this.#check.promoted = this.#instance.pid
       } finally {

@@ -41,6 +41,22 @@ it("[PG4] a server that was never opened reports no acknowledged writes in its o
   await expect.poll(() => count(a2), patiently).toBe(10)
 })
 
+it.each([
+  ["to its end reports no", false],
+  ["only at first reports", true],
+])("[PG4] a primary that blocked writes %s acknowledged writes in its old data", async (_, isReleased) => {
+  await formPair()
+  await a1.resource.demote(signal)
+  await a2.resource.waitFor([], 1, signal)
+  await a2.resource.promote(rightOf(second), signal)
+  if (isReleased) {
+    await a2.resource.waitFor([], 0, signal)
+    await a2.ask("INSERT INTO written VALUES (1)")
+    await a2.resource.waitFor([], 1, signal)
+  }
+  expect(await isReportedAfterRejoin()).toBe(isReleased)
+})
+
 it("[PG4] a server that a later attempt has opened keeps all its old data", async () => {
   await formPair()
   await a1.resource.demote(signal)

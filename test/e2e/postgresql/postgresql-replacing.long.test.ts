@@ -114,9 +114,9 @@ it.for([
     expect((await a1.resource.position()).epoch).toBe(rows === oldRows ? first : second)
     expect(saved(), `step ${last}`).toEqual(rows === oldRows ? [] : [expect.stringMatching(/^data-/)])
     if (rows !== oldRows) expectRowsIn(saved()[0])
-    expect(shell("find real wal fast -name 'pgsql_tmp.*'; readlink data data/pg_wal")).toBe(
-      `real\n${dirname(a1.data)}/wal\n`,
-    )
+    expect(
+      shell("find real wal fast -name 'pgsql_tmp.*' ! -name '*-pgpass'; readlink data data/pg_wal"),
+    ).toBe(`real\n${dirname(a1.data)}/wal\n`)
   }
   expect([...outcomes]).toEqual([oldRows, newRows])
 })

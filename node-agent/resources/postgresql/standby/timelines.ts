@@ -18,7 +18,7 @@ interface Entry {
    * - `epoch`: the activation `epoch` wrote `timeline`, which begins at `position`.
    * - `foreign`: the server was a primary on `timeline`, which the cluster has not begun.
    * - `promised`: a promotion began when `timeline` reached `position`, and has not been verified.
-   * - `unopened`: the promotion that began `timeline` at `position` has failed before it opened the server.
+   * - `unopened`: the promotion that began `timeline` at `position` has never let the server acknowledge.
    */
   readonly kind: string
   readonly timeline: number
