@@ -382,12 +382,13 @@ export class World extends Simulator {
   }
 
   protected override stepped(host: Host, effects: readonly NodeEffect[], cause: Cause): void {
-    if (cause.kind === "started") this.#leaseDisks.started(host)
     this.#trace?.(traceLine(this.now, host.id, cause, effects))
     this.#oracle.handled(host, this.now)
     if (host.stall > 0 && effects.some((effect) => effect.kind === "write-lease"))
-      return this.#carryOutLate(host, effects)
-    this.carryOut(host, effects)
+      this.#carryOutLate(host, effects)
+    else this.carryOut(host, effects)
+    // This may deliver an event, and an agent carries out the effects of its start before any other.
+    if (cause.kind === "started") this.#leaseDisks.started(host)
   }
 
   /** The process is stopped between a decision and its effects: all of them, or the lease files. */
