@@ -38,8 +38,14 @@ export function removePassfile({ owner, data }: Instance): void {
 
 export function usesCurrentPassword(instance: Instance): boolean {
   const file = join(instance.data, name)
-  const isFound = instance.settings().source.includes(throughDescriptor) === hasDescriptor(instance)
-  return isFound && isPrivate(file) && readOwned(file) === entryFor(instance.password)
+  return isPrivate(file) && readOwned(file) === entryFor(instance.password)
+}
+
+/** Lets a standby that an operator has started by hand find its password. Called with each check. */
+export function keepPasswordInReach(instance: Instance): void {
+  const { source } = instance.settings()
+  if (source.includes(throughDescriptor) && !hasDescriptor(instance))
+    instance.change({ source: source.replace(throughDescriptor, name) })
 }
 
 /** A server that was started by hand or by an earlier release has none. The agent starts a stopped one. */

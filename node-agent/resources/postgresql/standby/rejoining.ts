@@ -128,12 +128,9 @@ export class Rejoining {
     if (relation.kind === "contained") return await instance.shutDown(signal)
     // The primary then has all WAL that this node had before its failed promotion.
     const isUnopened = "from" in relation && isUnopenedFrom(instance, own.lineage, relation.from)
-    const kept = whatToKeep(
-      relation,
-      isUnopened ? "diverged-writes" : keep,
-      instance.settings().complete,
-      primary.name,
-    )
+    const kept = isUnopened
+      ? whatToKeep(relation, "diverged-writes", undefined, primary.name)
+      : whatToKeep(relation, keep, instance.settings().complete, primary.name)
     if (kept === "journal" && "from" in relation) {
       assertRoom([roomForWal(instance, own, relation.from)])
       await keepWal(instance, own, relation.from, work, signal)
