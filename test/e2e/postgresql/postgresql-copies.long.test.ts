@@ -1,7 +1,7 @@
 // Servers that are started from a copy of a standby. On real servers.
 
 import { execFileSync } from "node:child_process"
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs"
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
 import { signal } from "../../support/driver-context.ts"
@@ -18,6 +18,8 @@ async function takeSnapshot(): Promise<Server> {
   const copy = spareServer()
   await a2.resource.stop(signal)
   execFileSync("cp", ["--archive", a2.data, copy.data])
+  // The killed server may not have been reaped yet, and would then count as running.
+  rmSync(join(copy.data, "postmaster.pid"), { force: true })
   return copy
 }
 
