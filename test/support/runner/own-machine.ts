@@ -33,7 +33,8 @@ mount -t tmpfs none /dev/shm
 "$@"
 exit $?`
 
-const isolated = [...unshare, "bash", "-c", prepare, "own-machine"]
+/** Bash would take the socket on its standard input for a remote login, and run the user's `.bashrc`. */
+const isolated = [...unshare, "bash", "--norc", "-c", prepare, "own-machine"]
 
 /** The command prefix that runs a program on a machine of its own, where it may create network namespaces. */
 export const throughOwnMachine = ["sh", "-c", 'mkdir -p /run/netns; exec "$@"', "sh", ...isolated]
