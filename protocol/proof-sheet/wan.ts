@@ -28,6 +28,12 @@ function assumedRoundTrip(config: ClusterConfig): number {
 }
 
 /**
+ * In ms. If answers take longer than the interval of the regular posts, simulated clusters can pause this
+ * much before the calculated limit.
+ */
+const overlapMargin = 30
+
+/**
  * The longest time in ms that the witness may take for each answer, without a pause in a healthy cluster
  * whose WAN is cut in both directions. Undefined if the witness votes for no ticket.
  */
@@ -48,7 +54,9 @@ export function slowestWitness(
   const sustained = Math.max(renewing, t.voiceTtl / 3 - renewal)
   const hasRing = sites.some((site) => nodes.filter((node) => node.site === site).length > 1)
   const toOwner = (hasRing ? orderTime(config) : 0) + t.lateness + restMax
-  return Math.max(0, Math.floor(Math.min(waking, sustained, answerMax) * (1 - t.rho) - toOwner))
+  const limit = Math.min(waking, sustained, answerMax) * (1 - t.rho)
+  const margin = limit > t.summaryInterval ? overlapMargin : 0
+  return Math.max(0, Math.floor(limit - toOwner - margin))
 }
 
 /** The longest WAN outage in ms that never wakes the witness's vote: it costs one vote at most. */

@@ -124,7 +124,8 @@ describe("[M12] the slowest witness", () => {
   test.each([
     { size: 1, holder: "south", more: { ...metro, ...shortVote }, slack: 90 },
     { size: 2, holder: "north", more: { ...metro, ...shortVote }, slack: 110 },
-    { size: 2, holder: "south", more: { timings: brief }, slack: 110 },
+    // The figure has 30 ms in reserve for overlapping posts, which this case does not need.
+    { size: 2, holder: "south", more: { timings: brief }, slack: 140 },
     // The other site may fall silent up to 75 ms sooner, depending on when it sent its last heartbeat.
     { size: 1, holder: "north", more: { ...metro, timings: { mandate_ttl_ms: 1_200 } }, slack: 165 },
     // A regular post may wake the vote 100 ms before the next renewal does.
