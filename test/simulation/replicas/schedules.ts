@@ -71,7 +71,8 @@ function allRestarted(config: ClusterConfig): string | undefined {
   world.command(1, { kind: "service-move", service: ledger, to: nodeId(2) })
   if (!world.runUntil(() => world.active(ledger)[0] === 2, 20_000)) return "the service did not move"
   world.replicas.cuts.add("2>1")
-  world.run(5_000)
+  // The old primary has 5 s to follow before it leaves the set.
+  world.run(10_000)
   world.powerOff(1, 2)
   world.run(500)
   world.start(1)

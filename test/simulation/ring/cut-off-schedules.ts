@@ -183,8 +183,11 @@ export const cutOffSchedules = {
       const service = serviceName("db")
       world.command(1, { kind: "service-stop", service })
       plant.set(["unplugged", "unplugged", "unplugged"], 5_000)
+      const before = world.log.length
       world.command(1, { kind: "service-start", service })
       world.run(5_000)
+      if (world.log.slice(before).some(({ event }) => event === "service-assigned"))
+        return "a replica was chosen for promotion"
       const nodes = world.core(1).ordered.inSync?.[0]?.nodes
       return nodes?.length === 3 ? undefined : `only ${nodes} is still in sync`
     },
