@@ -37,7 +37,9 @@ function shapeOfThisVersion(): Shape {
     steps += 1
     const phases = [...node.activations.values()].map(({ phase }) => phase)
     const acts = node.view?.memo.acts.map(({ kind }) => kind) ?? []
-    const now = [node.membership.kind, ...phases, ...acts].join()
+    const { membership } = node
+    const isSending = membership.kind === "commit" && membership.sending !== undefined
+    const now = [membership.kind, isSending, ...phases, ...acts].join()
     if (seen.get(node) === now && steps % 200 !== 0) return
     seen.set(node, now)
     states.add(asRecorded(node))
@@ -118,17 +120,24 @@ describe("a flight record of version 0.1.0", () => {
     const words = /^(log\.fields|post-summary\.summary\.events\[\])\.(detail|reason)$/
     const found = differences.filter(({ what }) => !words.test(what))
     expect(found.map(({ what }) => what)).toEqual([
+      // Ring sequences are reserved during the start, and no longer for the first ring (R8.4).
+      "health-sampled gives persist instead of nothing",
       // The release greets nodes of its previous protocol version as well.
       "persisted gives send instead of send, send",
       "deadline-reached gives send instead of send, send",
+      // The replay waits for the earlier reservation, so it installs and announces the first ring at other steps.
+      "deadline-reached gives nothing instead of log, persist, log",
+      "persisted gives log, log, log instead of log",
+      "deadline-reached gives log, log, post-summary instead of nothing",
+      "deadline-reached gives nothing instead of log, log, post-summary",
+      // It stores that the witness is too old for a forced quorum.
+      "witness-replied gives persist, persist, log, persist instead of persist, log, persist",
       // A summary says which nodes reach the witness.
       "post-summary.summary.state.nodes[].uplink",
       // A summary says which other sites are heard (W16).
       "post-summary.summary.state.hears",
       // It also says which of them reach the witness (A2).
       "post-summary.summary.state.answered",
-      // It stores that the witness is too old for a forced quorum.
-      "witness-replied gives persist, persist, log, persist instead of persist, log, persist",
       // A lease file that is not renewed soon is written again, because rates of clocks change (Q6).
       "deadline-reached gives send, write-lease instead of send, send",
       // Posts back off after 40 failures (W17.6).
