@@ -26,8 +26,8 @@ import type { StandbyState } from "./resource.ts"
 /** The part of the context that all resources of a service share. */
 export interface ServiceContext {
   readonly service: ServiceName
-  /** The nodes on which the service may run. */
-  readonly serviceNodes: readonly NodeId[]
+  /** The nodes on which the service may run. They change while it runs. */
+  readonly serviceNodes: () => readonly NodeId[]
   /** The resources that the service has on this node. Left out for a clone. */
   readonly serviceResources?: readonly ResourceConfig[]
   /** Its current pointers on this node. Left out for a clone. */

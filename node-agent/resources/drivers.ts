@@ -2,6 +2,7 @@
 import { assert } from "../../protocol/assert.ts"
 import type { ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { commandDriver } from "./command/driver.ts"
+import { directoryDriver } from "./directory/driver.ts"
 import { dnsDriver } from "./dns/driver.ts"
 import { ipDriver } from "./ip/driver.ts"
 import type { KindName, KnownResource } from "./kinds.ts"
@@ -15,6 +16,7 @@ type AnyDriver<Config> = Driver<Config> | PointerDriver<Config>
 
 export const drivers = {
   command: commandDriver,
+  directory: directoryDriver,
   dns: dnsDriver,
   ip: ipDriver,
   ocf: ocfDriver,

@@ -22,7 +22,7 @@ export function canRun(program: string): boolean {
   return canAccess(program, constants.X_OK)
 }
 
-function isOnPath(name: string): boolean {
+export function isOnPath(name: string): boolean {
   const folders = (process.env.PATH ?? "").split(delimiter)
   return name.includes("/") ? canRun(name) : folders.some((folder) => canRun(join(folder, name)))
 }

@@ -16,9 +16,9 @@ import type { Waits } from "./waits.ts"
 export interface ReplicaResource {
   /**
    * Only a disk has this. The service's other resources use its data directly, so they stop before it.
-   * Completes their writes that wait for another node, once no client can learn of them (SPEC DR2).
+   * Ends their writes that wait for another node, in such a way that no client learns of them (SPEC DR2).
    */
-  releaseWrites?(signal: AbortSignal): Promise<void>
+  releaseWrites?(): Promise<void>
   /** Starts the instance as a replica that follows no node, whatever its last role. Succeeds if it runs. */
   start(signal: AbortSignal): Promise<void>
   /** Stops the instance immediately, whatever its role. Succeeds if it is not running. */
@@ -29,8 +29,11 @@ export interface ReplicaResource {
   follow(primary: Peer | undefined, signal: AbortSignal): Promise<"following" | "diverged">
   /** After `diverged`: saves the diverged writes, then rewinds the data or makes a full copy. */
   rejoin(primary: Peer, signal: AbortSignal, keep: Keep): Promise<void>
-  /** The replication position. A replica answers once it has applied everything that it received. */
-  position(): Promise<Position>
+  /**
+   * The replication position. A replica answers once it has applied everything that it received.
+   * `hasPrimary`: it is ordered to follow one, so the answer is not for the choice of the next.
+   */
+  position(hasPrimary?: boolean): Promise<Position>
   /**
    * Makes the primary wait for exactly these nodes before it acknowledges a write. Succeeds once this has
    * taken effect and each of them has every write acknowledged so far (SPEC RS4, RS6).

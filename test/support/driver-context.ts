@@ -14,7 +14,7 @@ export function contextOf(
   more: Partial<ServiceContext> = {},
   log: (text: string) => void = () => undefined,
 ): DriverContext {
-  const cluster = { serviceNodes: [], nodes: () => [], replicationPasswords: () => [], environment: {} }
+  const cluster = { serviceNodes: () => [], nodes: () => [], replicationPasswords: () => [], environment: {} }
   return createContext({ service: serviceName("db"), runtimeDirectory, ...cluster, ...more }, "db", log)
 }
 

@@ -76,6 +76,7 @@ export class ServiceRunner {
   readonly #resources: Resource[] = []
   readonly #members: VerifiedResource[] = []
   readonly #contexts: DriverContext[] = []
+  #nodes: ServiceConfig["nodes"]
   #activity: Activity = "unknown"
   #epoch = neverStarted
   /** The last job. Each job starts when the previous one is done. */
@@ -93,6 +94,7 @@ export class ServiceRunner {
     const { service } = options
     this.name = service.name
     this.#options = options
+    this.#nodes = service.nodes
     if (options.isInherited)
       this.#epoch = readActivation(options.runtimeDirectory, this.name)?.epoch ?? neverStarted
     this.#notifier = new Notifier(service, {
@@ -104,7 +106,7 @@ export class ServiceRunner {
     const shared = {
       ...options,
       service: service.name,
-      serviceNodes: service.nodes,
+      serviceNodes: () => this.#nodes,
       serviceResources: service.resources,
       isGated: "proof" in service && service.proof.kind === "gate",
       stateAfterStop: () => this.#notifier.stateAfterStop(),
@@ -242,6 +244,7 @@ export class ServiceRunner {
   /** Applies the parts of a change that need no restart (SPEC LC8, PT9). */
   configure({ resources, pointers = [], ...service }: ServiceConfig): void {
     this.#notifier.service = service
+    this.#nodes = service.nodes
     this.pointers.configure(pointers)
     for (const next of resources)
       this.#resources.find(({ config }) => config.name === next.name)?.configure?.(next)

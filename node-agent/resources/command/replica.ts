@@ -122,11 +122,6 @@ export class CommandReplica implements ReplicaResource {
     return [...programs].map(missingProgram).find((problem) => problem !== undefined)
   }
 
-  /** Runs an action that only a built-in script has. */
-  protected act(verb: string, signal: AbortSignal): Promise<void> {
-    return this.#succeed(this.#change(verb, undefined, signal))
-  }
-
   /** Returns the output of an action. */
   protected async query(verb: string): Promise<string> {
     const { replica = [], monitorTimeout: timeLimit, environment } = this.#config

@@ -7,6 +7,7 @@ import type { CloneConfig, ServiceConfig } from "../../../protocol/configuration
 import { reasonOf } from "../../../protocol/result.ts"
 import { millis } from "../../../protocol/units.ts"
 import { ask } from "../../host/programs/query.ts"
+import { driverProblem } from "../drbd/commands.ts"
 import { canRun, interpreterProblem } from "../interpreter.ts"
 import { kindOf } from "../kinds.ts"
 import { probeNotes } from "../program-pointer.ts"
@@ -14,7 +15,8 @@ import type { MachineCheck } from "../resource.ts"
 import { describeStatus, exitReason, ocfVariables } from "./agent.ts"
 import type { OcfResource } from "./description.ts"
 import { replicatedDisk, timeoutOf } from "./description.ts"
-import { drbdVariables, wrongSettings } from "./drbd.ts"
+import { drbdVariables } from "./drbd.ts"
+import { checkDrbd } from "./drbd-settings.ts"
 import { doubtsIn, type OcfMetadata, ocfProgram, ocfRoot, readOcfMetadata } from "./metadata.ts"
 
 /** Tests override `root`. */
@@ -26,6 +28,8 @@ export async function checkOcf(
   const { agent } = config
   if (agent === replicatedDisk && service.replicas !== true)
     return found([`${agent} only works in a service with replicas = true, as its first resource`])
+  const unsupported = agent === replicatedDisk ? await driverProblem() : undefined
+  if (unsupported !== undefined) return found([unsupported])
   if (pacemakerAgents.has(agent))
     return found([`${agent} only works with Pacemaker, because it needs its programs or roles`])
   const unreadable = interpreterProblem(ocfProgram(agent, root))
@@ -56,12 +60,15 @@ async function checkParameters(
   if (!metadata.timeouts.has("validate-all")) return found([])
   const refusal = await validate(config, service, root, "0")
   if (refusal === undefined) {
-    const wrong = agent === replicatedDisk ? await wrongSettings(config, service.name) : []
+    const own = agent === replicatedDisk ? await checkDrbd(config) : found([])
     // Level 10 also judges the machine, where a device or file may appear only with the service.
     const unfit = await validate(config, service, root, "10")
     return {
-      problems: wrong.map((each) => `${agent}: ${each}`),
-      warnings: unfit === undefined ? [] : [`${agent}: validate-all on this machine: ${unfit}`],
+      problems: own.problems.map((each) => `${agent}: ${each}`),
+      warnings: [
+        ...own.warnings,
+        ...(unfit === undefined ? [] : [`validate-all on this machine: ${unfit}`]),
+      ].map((each) => `${agent}: ${each}`),
     }
   }
   const reason = `${agent}: validate-all: ${refusal}`

@@ -114,7 +114,7 @@ export const ocf = describeKind({
     return storage === "exclusive-disk" && sharedFileSystems.test(fstype) ? "data" : storage
   },
   dataDirectories: () => [],
-  check({ agent, pointer, table: own }, { table, isReplicated, siteCount, nodeCount, proof }) {
+  check({ agent, pointer, table: own }, { table, isReplicated, siteCount, nodeCount }) {
     checkPointerKeys(own, pointer)
     if (!isReplicated) return
     // These replicas cannot follow a primary at another site, which has a different address there.
@@ -123,8 +123,6 @@ export const ocf = describeKind({
     if (agent !== replicatedDisk) return
     if (nodeCount !== 2)
       refuse(table, "nodes", `found ${nodeCount}, expected 2, because DRBD 8.4 has two nodes [C16]`)
-    if (proof !== undefined && proof !== "gate")
-      refuse(table, "proof", `found "${proof}", expected "gate" with the agent ${replicatedDisk} [C16]`)
   },
   warnings: () => [],
 })

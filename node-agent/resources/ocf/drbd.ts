@@ -1,24 +1,28 @@
 /**
- * A disk that DRBD 8.4 replicates between two nodes (SPEC DR), run by the agent `ocf:linbit:drbd` of
- * drbd-utils.
- *
- * With `fencing resource-and-stonith`, a primary that loses its peer suspends I/O until the peer is reported
- * as fenced. This driver resumes I/O once the peer has left the in-sync set.
+ * A DRBD device of the operator's own configuration, which the agent `ocf:linbit:drbd` of drbd-utils sets up.
+ * The rules are in `../drbd/replica.ts`. The cluster writes nothing to such a disk, so its epoch is kept in
+ * /var/lib/drbd, and it has no offsets.
  */
-import { reasonOf } from "../../../protocol/result.ts"
-import type { ServiceName } from "../../../protocol/units.ts"
-import { readOptional } from "../../host/kernel/optional-files.ts"
-import { ask, outputOf } from "../../host/programs/query.ts"
-import type { DriverContext } from "../context.ts"
-import type { Progress, ReplicaResource } from "../replica.ts"
+import { setTimeout as sleep } from "node:timers/promises"
+import { endings } from "../../../protocol/public-phrases.ts"
+import type { Obstacle } from "../../core/step/obstacle.ts"
+import type { Position } from "../../core/step/replica.ts"
+import { bootId } from "../../host/kernel/machine-identity.ts"
+import type { DriverContext, Right } from "../context.ts"
+import { type Configured, configurationOf, disksOf, driverProblem, minorsOf } from "../drbd/commands.ts"
+import { Records } from "../drbd/records.ts"
+import { DrbdReplica, noData, realKernel, staleness } from "../drbd/replica.ts"
+import type { DiskState } from "../drbd/state.ts"
+import { missingProgram } from "../program.ts"
+import type { Peer } from "../replica.ts"
 import { ocfVariables } from "./agent.ts"
 import type { OcfResource } from "./description.ts"
-import { promotableVariables, ScriptedReplica } from "./scripted.ts"
+import { cacheAdvice, cacheText, configuredOf, volatileDisks, wrongSettings } from "./drbd-settings.ts"
+import { ocfProgram } from "./metadata.ts"
+import { promotableVariables } from "./scripted.ts"
+import { createStandIns } from "./stand-ins.ts"
 
-/**
- * Variables that the agent always gets. A disk that stays disconnected until its promotion cannot be
- * overwritten with older data: the new primary is always the sync source, never an old primary's target.
- */
+/** Variables that the agent always gets. With them, it leaves a disk disconnected when it starts it. */
 export const drbdVariables = {
   ...promotableVariables,
   OCF_RESKEY_CRM_meta_clone_max: "2",
@@ -26,237 +30,200 @@ export const drbdVariables = {
   OCF_RESKEY_require_drbd_module_version_lt: "9.0.0",
 }
 
-/** The cluster knows that no other node is the primary, so DRBD need not ask its peer or a handler. */
-const promoteAlone = `
-drbdadm() {
-  if [[ " $* " == *" primary "* ]]; then set -- "\${@:1:$#-1}" --force "\${!#}"; fi
-  command drbdadm "$@"
-}
-`
+const generationsKept = 256
 
-/** Finds settings with which DRBD would make its own decisions, or acknowledge a write too early. */
-const settings = `
-drbd() { drbdadm -c "\${OCF_RESKEY_drbdconf:-/etc/drbd.conf}" "$@" "$OCF_RESKEY_drbd_resource"; }
-wrong_settings() {
-  local found each
-  found=$(drbd dump 2>&1) || { echo "$found"; return; }
-  [[ $found =~ fencing[[:space:]]+resource-and-stonith ]] ||
-    echo "expected \\"fencing resource-and-stonith;\\" in section disk, so that no write is lost"
-  for each in "protocol +[AB];" "allow-two-primaries( +yes)?;" "fence-peer " "after-sb-[0-2]pri "; do
-    [[ ! $found =~ (^|[[:space:]])($each) ]] || echo "remove \\"\${BASH_REMATCH[2]}\\": the cluster decides that"
-  done
-}
-`
+/** Time in ms between two checks whether an operator has dealt with a diverged disk. */
+const heldInterval = 2_000
 
-/**
- * DRBD's generation identifiers (SPEC DR5, DR6). `get-gi` prints CURRENT:BITMAP:HISTORY:HISTORY:FLAGS for
- * each volume. The last digit of an identifier is left out here, because its lowest bit is the role.
- */
-const generations = `
-none=000000000000000
-read_generations() {
-  local found now bitmap first second
-  found=$(drbd get-gi) || return
-  current= bitmaps= past=
-  while IFS=: read -r now bitmap first second _; do
-    current+=" \${now:0:15}" bitmaps+=" \${bitmap:0:15}" past+=" \${bitmap:0:15} \${first:0:15} \${second:0:15}"
-  done <<< "$found"
-}
-# Stores the last 256 generations that this disk has left behind, while it has the primary's data.
-record() (
-  all '* ro:*Primary* ds:UpToDate/*' || exit 0
-  exec 9< /var/lib/drbd && flock 9 && read_generations || exit
-  noted generations
-  ended=()
-  for each in $past $noted; do [[ "$none $current \${ended[*]}" == *$each* ]] || ended+=("$each"); done
-  [ "\${ended[*]:0:256}" = "$noted" ] || note generations "\${ended[*]:0:256}"
-)
-is_rolled_back() {
-  local each
-  noted generations
-  test -n "$noted" || return
-  read_generations || exit 1
-  for each in $current; do [[ $noted != *$each* ]] || return 0; done
-  return 1
-}
-may_discard() {
-  ! all '* ds:Inconsistent/*' || return 0
-  noted shared
-  # Without a bitmap, this disk began no generation of its own. So it is the peer that lacks one.
-  test -n "$noted" && read_generations && [[ $bitmaps != *$none* ]]
-}
-`
+/** A held disk tries to connect once in this many checks, in case it had failed for a passing reason. */
+const checksPerFollow = 150
 
-/**
- * For `follow`, exit status 3 means that DRBD refuses the connection, as it does after a split brain. The
- * file `shared` names the peer while it has every write that this node has acknowledged as the primary.
- */
-export const drbdScript = `${settings}${generations}
-note() {
-  local file=/var/lib/drbd/quorumbeat-$OCF_RESKEY_drbd_resource.$1
-  echo "$2" > "$file.new" && mv "$file.new" "$file" && sync "$file"
-}
-# Spawns no process, because a primary is polled several times a second.
-noted() { { read -r noted < "/var/lib/drbd/quorumbeat-$OCF_RESKEY_drbd_resource.$1"; } 2> /dev/null || noted=; }
-# The state of each volume, for example cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----
-look() {
-  local number state
-  noted minors
-  volumes=()
-  test -e /proc/drbd || return
-  while read -r number state; do
-    [[ $number != *: || " $noted " != *" \${number%:} "* ]] || volumes+=("$state")
-  done < /proc/drbd
-}
-all() {
-  local each
-  test \${#volumes[@]} != 0 || return
-  for each in "\${volumes[@]}"; do [[ $each == $1 ]] || return; done
-}
-# Two actions may do this concurrently, and one of them then gets a "no connection" error.
-disconnect() { all 'cs:StandAlone *' || drbd disconnect --force > /dev/null 2>&1; }
-# The primary may still have to connect, too.
-receive() {
-  until look; all '* ro:*/Primary *'; do
-    ! all 'cs:StandAlone *' || return 3
-    sleep 0.1
-  done
-  note shared "" && note epoch "$QUORUMBEAT_EPOCH"
-}
-# Resumes suspended I/O once the last wait-for no longer names the peer.
-release() {
-  noted nodes
-  [[ -n $noted || "\${volumes[*]} " != *\\ s?????\\ * ]] || drbd resume-io
-}
-look
-case $verb in
-  start)
-    wrong=$(wrong_settings)
-    test -z "$wrong" || { echo "$wrong"; exit 1; }
-    note minors "$(echo $(drbd sh-minor))"
-    agent start ;;
-  stop) agent stop ;;
-  monitor)
-    all '*' || exit 7
-    ! all '* ro:Primary/*' || exit 8 ;;
-  follow)
-    if [ -z "$QUORUMBEAT_PRIMARY_ADDRESS" ]; then
-      disconnect
-      exit
-    fi
-    ! all 'cs:StandAlone *' || drbd connect || exit 1
-    receive ;;
-  record)
-    record || exit
-    ! all '* ro:Primary/*' || [[ $(drbd dump) == *before-resync-target* ]] ||
-      echo "a resync overwrites the old data in place, because DRBD has no before-resync-target handler" ;;
-  check-rejoin)
-    if all '* ro:*/Primary *' || may_discard; then exit 0; fi
-    echo "DRBD does not connect, and this disk may have the only copy of acknowledged writes"
-    name=$OCF_RESKEY_drbd_resource
-    echo "Save what you need. To overwrite it: drbdadm down $name && drbdadm create-md $name && drbdadm up $name" ;;
-  rejoin)
-    ! all '* ro:*/Primary *' || exit 0
-    may_discard || exit 1
-    disconnect
-    drbd connect --discard-my-data && receive && exit
-    echo "DRBD does not connect; the kernel's log says why"
-    exit 1 ;;
-  position)
-    all '*' || exit 1
-    if all '* ro:Primary/*'; then
-      # DRBD drops the connection if the peer has diverged. The peer then connects again.
-      ! all 'cs:StandAlone *' || drbd connect > /dev/null
-      release > /dev/null
-      echo "0 0"
-      # The protocol can be changed while DRBD runs, and only C waits for the peer's disk.
-      ! all '* ds:*/UpToDate C *' || echo "$QUORUMBEAT_PEER 0"
-      exit 0
-    fi
-    # An old primary that returns must not send before the next one is chosen.
-    all '* ro:*/Primary *' || disconnect
-    all '* ds:@(UpToDate|Consistent)/*' || { echo "0 0"; exit 0; }
-    if is_rolled_back; then
-      echo "the disk was rolled back to an earlier generation of its data" >&2
-      echo "0 1"
-    else
-      noted epoch
-      echo "\${noted:-0} 1"
-    fi ;;
-  release) note nodes "" && release ;;
-  wait-for)
-    [ $# != 0 ] || note shared "" || exit 1
-    note nodes "$*" || exit 1
-    if all '* ro:Primary/*'; then
-      release
-      until [ $# = 0 ] || all '* ds:*/UpToDate *'; do
-        sleep 0.1
-        look
-      done
-    fi
-    [ $# = 0 ] || note shared "$*" ;;
-  promote)
-    disconnect
-    look
-    all '* ds:@(UpToDate|Consistent)/*' || { echo "the data is not up to date: \${volumes[*]}"; exit 1; }
-    agent promote || exit
-    # A node that does not connect leaves the in-sync set, and another wait-for reports that.
-    until look; all '* ds:*/UpToDate *' || { noted nodes; [ -z "$noted" ]; }; do sleep 0.1; done
-    record && note epoch "$QUORUMBEAT_EPOCH" ;;
-  # Everything that the file system has written is already on both nodes.
-  demote) ;;
-esac
-`
+export class OwnDrbd extends DrbdReplica {
+  readonly #config: OcfResource
+  readonly #resource: Configured
+  /** The disks beneath the volumes that have a volatile cache. Undefined until DRBD was asked. */
+  #cached: readonly string[] | undefined
+  #hasSnapshots = true
+  /** DRBD's state when the generations were last recorded. */
+  #recorded = ""
 
-/** Messages for the operator about DRBD settings that prevent a start. */
-export function wrongSettings(config: OcfResource, service: ServiceName): Promise<readonly string[]> {
-  const run = { action: "validate-all", timeout: config.startTimeout, interval: config.monitorInterval }
-  const program = ["/bin/bash", "--norc", "-c", `${settings}wrong_settings`]
-  return ask({ program, environment: ocfVariables(config, service, run), timeLimit: config.monitorTimeout })
-    .then(outputOf)
-    .then(
-      (printed) => printed.split("\n").filter((line) => line !== ""),
-      (cause) => [`the DRBD configuration cannot be read: ${reasonOf(cause)}`],
+  /** Tests override `directory` and `kernel`. */
+  constructor(config: OcfResource, context: DriverContext, directory = "/var/lib/drbd", kernel = realKernel) {
+    const resource = configuredOf(config)
+    super(config, context, new Records(`${directory}/quorumbeat-${resource.name}.`), kernel)
+    this.#config = config
+    this.#resource = resource
+  }
+
+  override async obstacle(): Promise<Obstacle | undefined> {
+    return missingProgram(ocfProgram(this.#config.agent)) ?? (await super.obstacle())
+  }
+
+  protected get minors(): readonly number[] {
+    return (this.records.get("minors").match(/\d+/g) ?? []).map(Number)
+  }
+
+  protected get connectAttempts(): number {
+    return 1
+  }
+
+  /** Whatever is on the disk may be out of the reach of a signal, so only the gate can hide its answers. */
+  protected get mayGiveUpWrites(): boolean {
+    return this.context.isGated === true
+  }
+
+  protected async setUp(signal: AbortSignal): Promise<void> {
+    const problem = await driverProblem()
+    if (problem !== undefined) throw new Error(problem)
+    await this.#readConfiguration("refuses")
+    const minors = await minorsOf(this.#resource, this.#config.monitorTimeout)
+    await this.records.set("minors", minors.join(" "))
+    // SPEC DR8.
+    if (![bootId(), ""].includes(this.records.get("cached")) && this.records.get("stale") === "")
+      await this.records.set("stale", staleness.unflushed)
+    await this.records.set("cached", "")
+    await this.records.reserve("cached", "epoch")
+    await this.#runAgent("start", signal)
+  }
+
+  protected async tearDown(signal: AbortSignal): Promise<void> {
+    await this.#runAgent("stop", signal)
+    // A full disk must not fail a stop. The record then costs at most a failover after a reboot.
+    await this.afterReceiving().catch(() => undefined)
+  }
+
+  protected connect(_attempt: number, discards: boolean): Promise<void> {
+    return this.drbd.connectConfigured(this.#resource, discards)
+  }
+
+  protected disconnect(): Promise<void> {
+    return this.drbd.disconnectConfigured(this.#resource)
+  }
+
+  protected override async beforeReceiving(): Promise<void> {
+    if (this.#cached === undefined) await this.#readConfiguration()
+    if (this.#cached?.length !== 0) await this.records.set("cached", bootId())
+  }
+
+  protected override async afterReceiving(): Promise<void> {
+    if (this.records.get("cached") !== bootId()) return
+    if (this.#cached === undefined) await this.#readConfiguration()
+    for (const disk of this.#cached ?? []) await this.tools.read(["sync", disk])
+    await this.records.set("cached", "")
+  }
+
+  protected async storedPosition({ isUsable }: DiskState): Promise<Position> {
+    if (!isUsable) return noData
+    const ended = this.records.get("generations").split(" ")
+    const all = await Promise.all(this.minors.map((minor) => this.drbd.generations(minor)))
+    // SPEC DR5.
+    if (all.some(({ current }) => ended.includes(current))) {
+      this.context.log("the disk was rolled back to an earlier generation of its data")
+      return { epoch: "0", offset: 1 }
+    }
+    return { epoch: this.records.get("epoch") || "0", offset: 1 }
+  }
+
+  protected writtenOffset(): undefined {
+    return undefined
+  }
+
+  protected async becomePrimary(right: Right, signal: AbortSignal): Promise<void> {
+    await this.promoteDisk(right, signal)
+    await this.#recordGenerations()
+  }
+
+  protected override belongTo(epoch: string): Promise<void> {
+    return this.records.set("epoch", epoch)
+  }
+
+  /** Waits for the operator, because DRBD would overwrite the data in place. */
+  protected async replaceDiverged(primary: Peer, signal: AbortSignal): Promise<void> {
+    if (await this.mayDiscard()) throw new Error("DRBD does not connect; the kernel's log says why")
+    const { name } = this.#resource
+    const text = "DRBD does not connect, and this disk may have the only copy of acknowledged writes"
+    const fix = `Save what you need. To overwrite it: drbdadm down ${name} && drbdadm create-md ${name} && drbdadm up ${name}`
+    try {
+      for (let checks = 0; ; checks += 1) {
+        const { isReceiving, isIncomplete } = this.look()
+        const isDue = isReceiving || isIncomplete || checks % checksPerFollow === 0
+        const result = isDue && this.look().isUp ? await this.follow(primary, signal) : "diverged"
+        if (result === "following") return
+        this.shown.set("rejoin", { effect: "no-failover", text, fix })
+        await sleep(heldInterval, undefined, { signal })
+      }
+    } finally {
+      this.shown.set("rejoin", undefined)
+    }
+  }
+
+  protected async tend(state: DiskState): Promise<void> {
+    if (this.#cached === undefined) await this.#readConfiguration()
+    const inPlace =
+      "a resync overwrites the old data in place, because DRBD has no before-resync-target handler"
+    this.shown.set(
+      "data",
+      state.isPrimary && !this.#hasSnapshots ? { effect: "info", text: inPlace } : undefined,
     )
-}
-
-export function createDrbd(config: OcfResource, context: DriverContext): ReplicaResource {
-  const variables = (): Readonly<Record<string, string>> => {
-    const able = context.nodes().filter(({ id }) => context.serviceNodes.includes(id))
-    const peer = able.find(({ name }) => name !== context.environment.QUORUMBEAT_NODE)
-    return { ...drbdVariables, QUORUMBEAT_PEER: peer?.name ?? "" }
-  }
-  const script = { text: drbdScript, standIns: promoteAlone, variables }
-  return new DrbdReplica(config, script, context)
-}
-
-class DrbdReplica extends ScriptedReplica {
-  #last: { readonly asked: string; readonly progress: Promise<Progress> } | undefined
-
-  releaseWrites(signal: AbortSignal): Promise<void> {
-    return this.act("release", signal)
+    const cached = this.#cached ?? []
+    const text =
+      this.records.get("stale") === staleness.unflushed
+        ? `a power cut may have taken its last writes from the cache of ${cached.join(", ") || "its disk"}`
+        : cached.length > 0 && !state.isPrimary && cacheText(cached)
+    this.shown.set("cache", text ? { effect: "info", text, fix: cacheAdvice } : undefined)
+    // A generation ends only together with a change of the state.
+    const key = `${state.text} ${state.isSuspended}`
+    if (key === this.#recorded) return
+    if (state.isUsable && (state.isPrimary || state.isReceiving)) await this.#recordGenerations()
+    this.#recorded = key
   }
 
-  /** Polled several times a second. Spawns no process while DRBD's state is unchanged and needs no action. */
-  override progress(epoch: string | undefined): Promise<Progress> {
-    const state = stateOfDrbd()
-    const asked = `${epoch} ${state}`
-    if (this.#last?.asked === asked && !needsHelp.test(state)) return this.#last.progress
-    const progress = super.progress(epoch)
-    this.#last = { asked, progress }
-    progress.catch(() => {
-      this.#last = undefined
+  /** Stores the generations that this disk has left behind, while it has the primary's data (SPEC DR5). */
+  async #recordGenerations(): Promise<void> {
+    const all = await Promise.all(this.minors.map((minor) => this.drbd.generations(minor)))
+    const past = all.flatMap(({ bitmap, history }) => [bitmap ?? [], history].flat())
+    const ended = new Set([...past, ...this.records.get("generations").split(" ")])
+    for (const each of ["", "0".repeat(15), ...all.map(({ current }) => current)]) ended.delete(each)
+    await this.records.set("generations", [...ended].slice(0, generationsKept).join(" "))
+  }
+
+  /** A wrong setting in the section `common` never kept a disk from starting, so it is only shown. */
+  async #readConfiguration(how?: "refuses"): Promise<void> {
+    const { monitorTimeout } = this.#config
+    const dump = await configurationOf(this.#resource, monitorTimeout)
+    const wrong = wrongSettings(dump)
+    const own = wrong.filter(({ isCommon }) => !isCommon).map(({ text }) => text)
+    if (how === "refuses" && own.length > 0) throw new Error(own.join("; "))
+    const worst = wrong.find(({ isOverridden }) => !isOverridden) ?? wrong[0]
+    const consequence = worst?.isOverridden
+      ? "is overridden"
+      : "could let writes go on without the other node"
+    this.shown.set(
+      "drbd-settings",
+      worst && {
+        effect: worst.isOverridden ? "info" : "unsafe",
+        text: `a setting of DRBD ${consequence}`,
+        fix: `In DRBD's configuration, ${worst.text}.`,
+      },
+    )
+    this.#hasSnapshots = dump.includes("before-resync-target")
+    this.#cached = volatileDisks(await disksOf(this.#resource, monitorTimeout))
+  }
+
+  async #runAgent(action: "start" | "stop", signal: AbortSignal): Promise<void> {
+    const { context } = this
+    const config = this.#config
+    const timeLimit = config[`${action}Timeout`]
+    const run = { action, timeout: timeLimit, interval: config.monitorInterval }
+    const standIns = createStandIns(context.runtimeDirectory, `${context.service}~${config.name}`, "")
+    const status = await context.run({
+      ...{ verb: action, action: action === "stop" ? action : "change", timeLimit, signal },
+      program: [ocfProgram(config.agent), action],
+      environment: {
+        ...{ ...ocfVariables(config, context.service, run), ...standIns, ...drbdVariables },
+        BASH_ENV: standIns.QUORUMBEAT_STAND_INS ?? "",
+      },
     })
-    return progress
+    if (status !== 0) throw new Error(endings.exited(status))
   }
 }
-
-/** The state of all DRBD devices, without the counters that change with each write. */
-function stateOfDrbd(): string {
-  // The file is missing until the module is loaded.
-  const devices = readOptional("/proc/drbd")?.match(/^ *\d+: .*/gm) ?? []
-  return devices.join("\n")
-}
-
-/** Matches if a connection was dropped or I/O is suspended. */
-const needsHelp = /cs:StandAlone| s.....$/m

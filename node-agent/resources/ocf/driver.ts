@@ -6,7 +6,7 @@ import { OcfAgent, ocfPointer } from "./agent.ts"
 import { checkOcf } from "./check.ts"
 import type { OcfResource } from "./description.ts"
 import { replicatedDisk } from "./description.ts"
-import { createDrbd } from "./drbd.ts"
+import { OwnDrbd } from "./drbd.ts"
 import { createRedis } from "./redis.ts"
 
 export const ocfDriver: Driver<OcfResource> & PointerDriver<OcfResource> = {
@@ -14,6 +14,6 @@ export const ocfDriver: Driver<OcfResource> & PointerDriver<OcfResource> = {
   quota: (config) => programQuota(config, config.agent),
   create: (config, context) => new OcfAgent(config, context),
   replica: (config, context) =>
-    config.agent === replicatedDisk ? createDrbd(config, context) : createRedis(config, context),
+    config.agent === replicatedDisk ? new OwnDrbd(config, context) : createRedis(config, context),
   checkMachine: (config, service) => checkOcf(config, service),
 }

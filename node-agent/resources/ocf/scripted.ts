@@ -61,7 +61,7 @@ export class ScriptedReplica extends CommandReplica {
     this.#notes.set("data", noteOf("info", await this.query("record")))
   }
 
-  /** Waits for the operator while the old data can neither be kept nor be given up (SPEC RD4, DR6). */
+  /** Waits for the operator while the old data can neither be kept nor be given up (SPEC RD4). */
   override async rejoin(primary: Peer, signal: AbortSignal, keep: Keep): Promise<void> {
     try {
       for (let checks = 0; ; checks += 1) {

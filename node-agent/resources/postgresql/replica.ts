@@ -81,7 +81,7 @@ export class PostgresqlReplica implements ReplicaResource {
         addressesOf(context.nodes().filter(({ name }) => node === undefined || name === node)),
       passwords: context.replicationPasswords,
       needs: () => {
-        const nodes = context.nodes().filter(({ id }) => context.serviceNodes.includes(id))
+        const nodes = context.nodes().filter(({ id }) => context.serviceNodes().includes(id))
         const self = nodes.find(({ name }) => name === context.environment.QUORUMBEAT_NODE)
         return needsOf(self, nodes, context.serviceResources ?? [])
       },

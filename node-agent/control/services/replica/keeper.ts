@@ -25,6 +25,7 @@ import { InstanceNotes } from "./instance-notes.ts"
 import { provenPosition } from "./proven-position.ts"
 import { type Follow, Rejoins, supersedes } from "./rejoins.ts"
 import { InstanceReporter } from "./reporter.ts"
+import { releasingWrites } from "./suspended-writes.ts"
 
 type WaitFor = ReplicaOrder & { readonly kind: "wait-for" }
 
@@ -100,6 +101,7 @@ export class ReplicaKeeper {
     this.#notes = new InstanceNotes(noted, (notes) => this.#report({ kind: "notes", notes }))
     this.#reporter = new InstanceReporter(replica, this.#interval, {
       role: () => this.#role,
+      hasPrimary: () => this.#followed?.primary !== undefined,
       nodes: context.nodes,
       verified: (position) => this.jobs.verified(position),
       report: (each) => this.#report(each),
@@ -212,24 +214,9 @@ export class ReplicaKeeper {
     return this.#replica.releaseWrites !== undefined
   }
 
-  /**
-   * Waits for a resource to stop. Disk writes may be blocked waiting for another node, which would prevent
-   * unmounting a file system. They are released once the service has no right to act, because the gate then
-   * hides them from clients (SPEC DR2).
-   */
-  async whileStopping<Result>(epoch: string, stopped: Promise<Result>): Promise<Result> {
-    if (this.#replica.releaseWrites === undefined) return stopped
-    const deadline = monotonicNow()
-    let isOver = false
-    const ended = stopped.finally(() => {
-      isOver = true
-    })
-    while (!isOver) {
-      if (monotonicNow() >= this.#context.rightUntil({ epoch, deadline }))
-        await failureOf(this.#replica.releaseWrites(new AbortController().signal))
-      await Promise.race([ended, sleep(retryAfter, undefined, { ref: false })])
-    }
-    return ended
+  /** Waits for a resource to stop, which may need the disk's suspended writes to end. */
+  whileStopping<Result>(epoch: string, stopped: Promise<Result>): Promise<Result> {
+    return this.isDisk ? releasingWrites(this.#replica, this.#context, epoch, stopped) : stopped
   }
 
   /**
@@ -237,7 +224,7 @@ export class ReplicaKeeper {
    * for a while if none is ready to take over (SPEC RS42).
    */
   async awaitSuccessor(signal: AbortSignal): Promise<void> {
-    if (!this.#isOpen || this.#context.serviceNodes.length < 2) return
+    if (!this.#isOpen || this.#context.serviceNodes().length < 2) return
     this.#reporter.hasStartFailed = true
     this.#notes.reportChanges()
     const deadline = after(monotonicNow(), successorWithin)

@@ -15,6 +15,7 @@ const positionRetry = 1_000
 
 interface Keeper extends Pick<DriverContext, "nodes">, Pick<InstanceJobs, "verified"> {
   role(): "stopped" | "replica" | "primary" | "ended"
+  hasPrimary(): boolean
   report(reported: InstanceReport): void
 }
 
@@ -46,7 +47,7 @@ export class InstanceReporter {
   async position(set = this.#asked): Promise<void> {
     this.#asked = set
     while (set !== undefined && this.#asked === set && this.#keeper.role() === "replica") {
-      const position = await this.#replica.position().catch(() => undefined)
+      const position = await this.#replica.position(this.#keeper.hasPrimary()).catch(() => undefined)
       if (this.#asked !== set || this.#keeper.role() !== "replica") return
       if (position !== undefined)
         return this.#keeper.report({ kind: "position", set, position: this.#keeper.verified(position) })

@@ -45,7 +45,7 @@ function keeperOf(more: Partial<ReplicaResource> = {}) {
   }
   const context = contextOf(runtimeDirectory, {
     nodes: () => config.nodes,
-    serviceNodes: config.nodes.map(({ id }) => id),
+    serviceNodes: () => config.nodes.map(({ id }) => id),
   })
   const replica: ReplicaResource = {
     start: (signal) => act("start", signal, undefined, "replica"),

@@ -27,7 +27,7 @@ function keeperOf(verbs: Partial<Pointer>, node = newNode()) {
   const began = monotonicNow()
   const calls: string[] = []
   const note = (verb: string) => calls.push(`${verb} ${Math.round(elapsed(began, monotonicNow()) / 1_000)}`)
-  const shared = { service: ledger, serviceNodes: [], environment: {}, nodes: () => [] }
+  const shared = { service: ledger, serviceNodes: () => [], environment: {}, nodes: () => [] }
   const { runtimeDirectory } = node
   const keeper = new PointerKeeper({
     config: shellResource(

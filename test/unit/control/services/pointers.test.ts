@@ -109,7 +109,7 @@ esac`,
   chmodSync(agent, 0o755)
   const shared = {
     service: ledger,
-    serviceNodes: [],
+    serviceNodes: () => [],
     environment: {},
     nodes: () => [],
     runtimeDirectory: root,

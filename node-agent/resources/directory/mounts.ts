@@ -1,0 +1,120 @@
+/** The file system in the image, and the bind mounts through which programs see it. */
+
+import { realpathSync } from "node:fs"
+import { mkdir } from "node:fs/promises"
+import { basename, dirname, join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
+import { tryOr } from "../../../protocol/result.ts"
+import type { Tools } from "../drbd/tools.ts"
+import { deviceNumber, killUsers, type Mount, mountsEverywhere, mountsOf } from "../drbd/users.ts"
+import type { Note } from "../notes.ts"
+import type { DirectoryResource } from "./description.ts"
+import { megabyte, mountPoint } from "./image.ts"
+import { copyOf } from "./paths.ts"
+
+/**
+ * `lazytime`: a stamp must not cause further writes, which would call for the next stamp. `noinit_itable`: the
+ * image began as zeros.
+ */
+const options = "lazytime,noinit_itable,errors=remount-ro"
+
+/** The share of the blocks or inodes from which the status calls for a larger image. */
+const fullShare = 0.8
+
+/** Time in ms before a busy file system is tried again. */
+const retryAfter = 200
+
+export class Mounts {
+  readonly root: string
+  readonly device: string
+  readonly #config: DirectoryResource
+  readonly #tools: Tools
+
+  constructor(config: DirectoryResource, tools: Tools) {
+    this.root = mountPoint(config.images)
+    this.device = `/dev/drbd${config.minor}`
+    this.#config = config
+    this.#tools = tools
+  }
+
+  async mount(signal: AbortSignal): Promise<void> {
+    await mkdir(this.root, { recursive: true })
+    await this.#tools.change(["mount", "-t", "ext4", "-o", options, this.device, this.root], signal)
+  }
+
+  async bind(signal: AbortSignal): Promise<void> {
+    for (const path of this.#config.paths)
+      await this.#tools.change(["mount", "--bind", copyOf(this.root, path), path], signal)
+  }
+
+  /** What is wrong with the mounts of a primary. */
+  problem(): string | undefined {
+    const own = mountsOf("self").filter((mount) => this.#isOwn(mount))
+    // The kernel shows a path without the links in it. The mount itself must not be touched.
+    const real = (path: string): string =>
+      join(
+        tryOr(() => realpathSync(dirname(path)), "/"),
+        basename(path),
+      )
+    const isMounted = (path: string): boolean => own.some(({ target }) => target === path)
+    const missing = [this.root, ...this.#config.paths].find(
+      (path) => !isMounted(path) && !isMounted(real(path)),
+    )
+    if (missing !== undefined) return `${missing} is not mounted`
+    const isBroken = own.some(({ options }) =>
+      options.some((each) => /^(ro|emergency_ro|shutdown)$/.test(each)),
+    )
+    return isBroken ? "the file system in the image is read-only after an error" : undefined
+  }
+
+  /**
+   * Unmounts everything, and then calls `release`, which fails while the device is still open. Whatever is in
+   * the way is killed or unmounted, also in other mount namespaces, until the stop timeout has passed.
+   */
+  async unmount(release: () => Promise<void>, log: (text: string) => void): Promise<void> {
+    const deadline = performance.now() + this.#config.stopTimeout
+    for (let attempt = 0; ; attempt += 1) {
+      try {
+        if (mountsOf("self").some((mount) => this.#isOwn(mount)))
+          await this.#tools.end(["umount", "--all-targets", "--recursive", this.device])
+        if (attempt > 0) await this.#unmountElsewhere()
+        return await release()
+      } catch (cause) {
+        if (performance.now() > deadline) throw cause
+        const killed = await killUsers([this.#config.minor])
+        if (killed.length > 0) log(`killed processes that still used the mirror: ${killed.join(" ")}`)
+        await sleep(retryAfter)
+      }
+    }
+  }
+
+  /** A child asks, so that the agent never waits for the mirror. `size` is that of the device, in MB. */
+  async room(size: number): Promise<Note> {
+    const printed = await this.#tools.read(["stat", "--file-system", "--format=%S %b %a %c %d", this.root])
+    const [blockSize = 0, blocks = 0, freeBlocks = 0, files = 0, freeFiles = 0] = printed
+      .split(" ")
+      .map(Number)
+    const [used, usedFiles] = [1 - freeBlocks / blocks, 1 - freeFiles / files]
+    // Each change of a note goes to all members.
+    const free = Number(((freeBlocks * blockSize) / megabyte).toPrecision(2))
+    const room = `about ${Math.round(free)} MB are free in its mirror of ${size} MB`
+    if (Math.max(used, usedFiles) < fullShare) return { effect: "info", text: room }
+    return {
+      effect: "fault",
+      text:
+        used >= fullShare ? `its mirror is nearly full: ${room}` : "its mirror has nearly used up its inodes",
+      fix: "Raise size_mb of the resource, and run quorumbeat config apply. The service keeps running.",
+    }
+  }
+
+  /** A private mount namespace keeps the copies of the mounts that it was made with. */
+  async #unmountElsewhere(): Promise<void> {
+    for (const { pid, mounts } of mountsEverywhere((mount) => this.#isOwn(mount)))
+      for (const { target } of mounts.toReversed())
+        await this.#tools.end(["umount", "--lazy", "--no-canonicalize", "--namespace", String(pid), target])
+  }
+
+  #isOwn({ device }: Mount): boolean {
+    return device === deviceNumber(this.#config.minor)
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * Finds the processes and mounts that use a DRBD device. It reads only /proc and /sys, because any access to
+ * the file system on a suspended device may hang.
+ */
+import { readlinkSync } from "node:fs"
+import { setImmediate as yieldTurn } from "node:timers/promises"
+import { tryOr } from "../../../protocol/result.ts"
+import { millis } from "../../../protocol/units.ts"
+import { listOptional, readOptional } from "../../host/kernel/optional-files.ts"
+import { sendSignal } from "../../host/programs/processes.ts"
+import { ask } from "../../host/programs/query.ts"
+
+export interface Mount {
+  readonly id: string
+  /** `MAJOR:MINOR`. */
+  readonly device: string
+  readonly target: string
+  readonly type: string
+  readonly source: string
+  /** Those of the file system, not of this mount. */
+  readonly options: readonly string[]
+}
+
+export const deviceNumber = (minor: number): string => `147:${minor}`
+
+/** The mounts that a process sees. */
+export function mountsOf(pid: number | "self"): readonly Mount[] {
+  const plain = (text = ""): string =>
+    text.replace(/\\([0-7]{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)))
+  return (readOptional(`/proc/${pid}/mountinfo`) ?? "").split("\n").flatMap((line) => {
+    const [before = "", after] = line.split(" - ")
+    const [id = "", , device = "", , target] = before.split(" ")
+    const [type = "", source, options = ""] = after?.split(" ") ?? []
+    if (after === undefined) return []
+    return { id, device, target: plain(target), type, source: plain(source), options: options.split(",") }
+  })
+}
+
+/** One process of each mount namespace, with the mounts there that `matches` selects. */
+export function mountsEverywhere(
+  matches: (mount: Mount) => boolean,
+): readonly { readonly pid: number; readonly mounts: readonly Mount[] }[] {
+  const byNamespace = new Map(processes().map((pid) => [linkOf(`/proc/${pid}/ns/mnt`), pid]))
+  return [...byNamespace.values()].map((pid) => ({ pid, mounts: mountsOf(pid).filter(matches) }))
+}
+
+/**
+ * Sends SIGKILL to every process that uses one of the devices, or a volume on top of them. Such a process may
+ * stay in the kernel for a while, but never runs its own code again. Returns the processes.
+ */
+export async function killUsers(minors: readonly number[]): Promise<readonly number[]> {
+  const killed = new Set<number>()
+  // A process may have started another one during the search.
+  for (;;) {
+    const found = (await usersOf(minors)).filter((pid) => !killed.has(pid))
+    if (found.length === 0) return [...killed]
+    for (const pid of found) {
+      sendSignal(pid, "SIGKILL")
+      killed.add(pid)
+    }
+  }
+}
+
+/** The processes that have a file open in one of these directories. */
+export function usersBelow(paths: readonly string[]): readonly number[] {
+  return processes().filter((pid) =>
+    listOptional(`/proc/${pid}/fd`).some((fd) => isBelow(linkOf(`/proc/${pid}/fd/${fd}`), paths)),
+  )
+}
+
+/** Whether a server in the kernel may use a disk. No signal ends it. */
+export function hasKernelServer(): boolean {
+  const isServing = Number(readOptional("/proc/fs/nfsd/threads") ?? 0) > 0
+  return isServing || /^(ksmbd|target_core_mod|nvmet|scst) /m.test(readOptional("/proc/modules") ?? "")
+}
+
+async function usersOf(minors: readonly number[]): Promise<readonly number[]> {
+  const names = minors.flatMap((minor) => withHolders(`drbd${minor}`))
+  const attribute = (name: string, file: string) => readOptional(`/sys/class/block/${name}/${file}`)?.trim()
+  const numbers = names.flatMap((name) => attribute(name, "dev") ?? [])
+  const nodes = names.flatMap((name) => [`/dev/${name}`, `/dev/mapper/${attribute(name, "dm/name") ?? name}`])
+  // Btrfs has device numbers of its own.
+  const isOnDevice = ({ device, source }: Mount): boolean =>
+    numbers.includes(device) || nodes.includes(source)
+  const ids = new Set(mountsEverywhere(isOnDevice).flatMap(({ mounts }) => mounts.map(({ id }) => id)))
+  const targets = mountsOf("self").flatMap((mount) => (isOnDevice(mount) ? mount.target : []))
+  const found = new Set(await mappersOf(numbers))
+  for (const pid of processes()) {
+    const isOpen = (fd: string): boolean => {
+      const file = linkOf(`/proc/${pid}/fd/${fd}`)
+      if (!file.startsWith("/")) return false
+      const mount = /^mnt_id:\s+(\d+)/m.exec(readOptional(`/proc/${pid}/fdinfo/${fd}`) ?? "")?.[1]
+      return nodes.includes(file) || ids.has(mount ?? "")
+    }
+    if (isBelow(linkOf(`/proc/${pid}/cwd`), targets) || listOptional(`/proc/${pid}/fd`).some(isOpen))
+      found.add(pid)
+    await yieldTurn()
+  }
+  return [...found].filter((pid) => ![1, process.pid, process.ppid].includes(pid))
+}
+
+/** The processes that have mapped a file. Reading `maps` can hang behind a page fault, so a child does it. */
+async function mappersOf(numbers: readonly string[]): Promise<readonly number[]> {
+  const hex = (part: string): string => Number(part).toString(16).padStart(2, "0")
+  const devices = numbers.map((each) => each.split(":").map(hex).join(":"))
+  const files = processes().map((pid) => `/proc/${pid}/maps`)
+  const program = ["grep", "-lsE", `^[^ ]+ [^ ]+ [^ ]+ (${devices.join("|")}) `, ...files]
+  const { stdout } = await ask({ program, timeLimit: millis(30_000) })
+  return [...stdout.matchAll(/\d+/g)].map(([pid]) => Number(pid))
+}
+
+/** The device, and those that LVM or dm-crypt have put on top of it. */
+function withHolders(name: string): readonly string[] {
+  return [name, ...listOptional(`/sys/class/block/${name}/holders`).flatMap(withHolders)]
+}
+
+function processes(): readonly number[] {
+  return listOptional("/proc").flatMap((name) => (/^\d+$/.test(name) ? Number(name) : []))
+}
+
+function linkOf(path: string): string {
+  return tryOr(() => readlinkSync(path), "")
+}
+
+function isBelow(file: string, directories: readonly string[]): boolean {
+  return directories.some((directory) => `${file}/`.startsWith(`${directory}/`))
+}
