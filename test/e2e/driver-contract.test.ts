@@ -86,9 +86,9 @@ afterAll(async () => {
   rmSync(folder, { recursive: true })
 })
 
-it("every kind has an entry, unless it is always a pointer", () => {
+it("every kind has an entry, unless it is always a pointer or needs DRBD", () => {
   const stoppable = kindsWhere(kinds, ({ endsWith }) => endsWith !== "next-owner")
-  expect(Object.keys(entries).sort()).toEqual(stoppable.toSorted())
+  expect([...Object.keys(entries), "directory"].sort()).toEqual(stoppable.toSorted())
 })
 
 describe.each(subjects)("[H7] $title", ({ title, config, configWith, call, seen }) => {

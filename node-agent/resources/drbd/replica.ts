@@ -33,7 +33,6 @@ export const noData: Position = { epoch: "0", offset: 0 }
 export interface Kernel {
   readonly volumes: () => readonly Volume[]
   readonly killUsers: typeof killUsers
-  readonly tools?: Tools
 }
 
 export const realKernel: Kernel = { volumes: () => readVolumes(), killUsers }
@@ -66,7 +65,7 @@ export abstract class DrbdReplica implements ReplicaResource {
     this.#kernel = kernel
     this.context = context
     this.records = records
-    this.tools = kernel.tools ?? new Tools(config, context)
+    this.tools = new Tools(config, context)
     this.drbd = new Drbd(this.tools)
     this.#timer = setInterval(() => this.#tick(), tendInterval).unref()
   }

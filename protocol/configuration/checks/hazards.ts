@@ -10,6 +10,7 @@
 import type { ClusterConfig, FenceDevice } from "../cluster.ts"
 import type { Kinds } from "../kind.ts"
 import { dhcpServerHazards } from "./dhcp-servers.ts"
+import { guestHazards } from "./guests.ts"
 import { reservedAddressHazards } from "./reserved-addresses.ts"
 import { gateTimingHazards } from "./timings.ts"
 import { unfencingHazards } from "./unfencing.ts"
@@ -40,6 +41,7 @@ const rules: readonly ((config: ClusterConfig, kinds: Kinds) => readonly Hazard[
   ...fenceRules,
   gateTimingHazards,
   dhcpServerHazards,
+  guestHazards,
 ]
 
 const known = new WeakMap<ClusterConfig, readonly Hazard[]>()

@@ -38,8 +38,10 @@ const store = daemon("/run/store.pid")
 /** The control group of the tests' systemd. It is in the host's tree, so it has to be removed. */
 export const controlGroup = `/sys/fs/cgroup/quorumbeat-test-${randomUUID()}`
 
-/** A `dns` resource is always a pointer, and has no stop. */
-export const entries: { readonly [Name in Exclude<KindName, "dns">]: readonly [Entry, ...Entry[]] } = {
+/** A `dns` resource is always a pointer, and has no stop. A `directory` needs DRBD, so `test/vm/` runs it. */
+export const entries: {
+  readonly [Name in Exclude<KindName, "dns" | "directory">]: readonly [Entry, ...Entry[]]
+} = {
   command: [
     {
       title: "command",
