@@ -10,6 +10,7 @@ import { release } from "node:os"
 import { basename, dirname, join } from "node:path"
 import { attempt } from "../../../protocol/result.ts"
 import { syncDirectory } from "../../host/files/replace.ts"
+import { wallNow } from "../../host/kernel/clock.ts"
 import { listOptional, readOptional } from "../../host/kernel/optional-files.ts"
 import type { Drbd } from "../drbd/commands.ts"
 import { storeLine } from "../drbd/records.ts"
@@ -109,7 +110,7 @@ export class Image {
     for (const path of [this.#data, this.#images, dirname(this.#images)]) await syncDirectory(path)
   }
 
-  /** Returns the loop devices. A restore from a backup may have cost the image its attribute and its blocks. */
+  /** Returns the loop devices. An image from a backup may have holes, and lack its attribute. */
   async attach(signal: AbortSignal): Promise<{ readonly data: string; readonly meta: string }> {
     await this.#tools.change(["chattr", "+S", this.#data], signal)
     await this.fillHoles(signal)
@@ -143,7 +144,7 @@ export class Image {
   async setAside(): Promise<string> {
     const directory = join(
       this.#images,
-      `diverged-${new Date().toISOString().replace(/\D/g, "").slice(0, 14)}`,
+      `diverged-${new Date(wallNow()).toISOString().replace(/\D/g, "").slice(0, 14)}`,
     )
     await mkdir(directory)
     // Without this file the node has no image, and makes a new one with new metadata.

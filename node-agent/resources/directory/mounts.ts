@@ -13,8 +13,8 @@ import { megabyte, mountPoint } from "./image.ts"
 import { copyOf } from "./paths.ts"
 
 /**
- * `lazytime`: a stamp must not cause further writes, which would call for the next stamp. `noinit_itable`: the
- * image began as zeros.
+ * `lazytime`: a stamp must not cause further writes, which would call for the next stamp. `noinit_itable`:
+ * the image began as zeros.
  */
 const options = "lazytime,noinit_itable,errors=remount-ro"
 

@@ -20,7 +20,7 @@ import { mountsOf, usersBelow } from "../drbd/users.ts"
 
 const originalSuffix = ".before-quorumbeat"
 
-/** The copy of a directory. Its name is the path with `%` for `/`, shortened if that is too long for a name. */
+/** The copy of a directory. Its name is the path with `%` for `/`, shortened if that is too long. */
 export function copyOf(mountPoint: string, path: string): string {
   const name = path.slice(1).replaceAll("%", "%%").replaceAll("/", "%")
   const hash = createHash("sha256").update(path).digest("hex").slice(0, 16)

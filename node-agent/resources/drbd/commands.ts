@@ -54,8 +54,16 @@ export function readVolumes(text = readOptional(stateFile) ?? ""): readonly Volu
     const counter = (name: string): number => Number(new RegExp(` ${name}:(\\d+)`).exec(part)?.[1] ?? 0)
     const synced = /sync'ed: *([\d.]+)%/.exec(part)?.[1]
     return {
-      ...{ minor: Number(minor), connection, role, peerRole, disk, peerDisk, protocol },
-      ...{ written: counter("dw"), read: counter("dr"), localRequests: counter("lo") },
+      minor: Number(minor),
+      connection,
+      role,
+      peerRole,
+      disk,
+      peerDisk,
+      protocol,
+      written: counter("dw"),
+      read: counter("dr"),
+      localRequests: counter("lo"),
       isSuspended: states[8] === "s",
       synced: synced === undefined ? undefined : Number(synced),
     }

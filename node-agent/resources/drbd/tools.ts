@@ -37,7 +37,9 @@ export class Tools {
   async read(program: Program, input?: string, limit?: Millis): Promise<string> {
     const timeLimit = limit ?? this.#config.monitorTimeout
     const { status, stdout, stderr } = await ask({
-      ...{ program, timeLimit, environment },
+      program,
+      timeLimit,
+      environment,
       ...(input !== undefined && { input }),
     }).catch(failedIn(nameOf(program)))
     if (status !== 0) throw failure(program, status, stderr.split("\n"))

@@ -217,10 +217,15 @@ export class OwnDrbd extends DrbdReplica {
     const run = { action, timeout: timeLimit, interval: config.monitorInterval }
     const standIns = createStandIns(context.runtimeDirectory, `${context.service}~${config.name}`, "")
     const status = await context.run({
-      ...{ verb: action, action: action === "stop" ? action : "change", timeLimit, signal },
+      verb: action,
+      action: action === "stop" ? action : "change",
+      timeLimit,
+      signal,
       program: [ocfProgram(config.agent), action],
       environment: {
-        ...{ ...ocfVariables(config, context.service, run), ...standIns, ...drbdVariables },
+        ...ocfVariables(config, context.service, run),
+        ...standIns,
+        ...drbdVariables,
         BASH_ENV: standIns.QUORUMBEAT_STAND_INS ?? "",
       },
     })

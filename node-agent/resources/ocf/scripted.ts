@@ -31,7 +31,7 @@ export interface Script {
   readonly variables: () => Readonly<Record<string, string>>
 }
 
-export const commonScript = `
+const commonScript = `
 agent() { BASH_ENV=$QUORUMBEAT_STAND_INS "$QUORUMBEAT_AGENT" "$1"; }
 verb=$1
 shift

@@ -153,7 +153,7 @@ const bannedCalls: readonly {
 ]
 
 /** Kinds whose name is also that of something else. They are checked only in files that handle resources. */
-const homonyms = ["command", "port"]
+const homonyms = ["directory", "command", "port"]
 
 /** `service add ip` has the name of a kind as a word of its command line. */
 const kindsAsWords = ["node-agent/cli/operator/add-service.ts"]

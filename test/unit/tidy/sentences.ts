@@ -12,6 +12,7 @@ const exceptions = [
   ...inFolder("node-agent/cli", "command-line/system-errors", "doctor/checks/interfaces", "explain/messages"),
   ...inFolder("node-agent/cli", "import/pacemaker/xml", "qnetd/running", "rehearse/client/answers"),
   ...inFolder("node-agent/resources", "dns/name-server", "postgresql/server", "postgresql/standby/rewinding"),
+  "node-agent/resources/ocf/drbd-settings.ts",
   ...inFolder("node-agent", "control/health-sampler", "host/witness/edge-fault"),
   ...inFolder(
     "worker",
