@@ -40,6 +40,7 @@ import { ServiceManager } from "../host/kernel/service-manager.ts"
 import { modprobePids } from "../host/watchdog/softdog.ts"
 import { Watchdog } from "../host/watchdog/watchdog.ts"
 import { kinds } from "../resources/kinds.ts"
+import { DeadDiskWatch, isMirrorStopping } from "./dead-disk.ts"
 import { gateAtStart, gateChanged, writeGate } from "./gated-services.ts"
 import { Housekeeper } from "./housekeeping.ts"
 import { KeyRotation } from "./key-rotation.ts"
@@ -99,6 +100,7 @@ class Agent {
   readonly #shutdown: Shutdown
   readonly #housekeeper: Housekeeper
   readonly #loop: RunLoop
+  readonly #deadDisk = new DeadDiskWatch()
   readonly #tracer = new Tracer()
   readonly #trace = new TraceBatch((line) => this.#control.report({ kind: "trace", line }))
   #handover: Handover | undefined
@@ -332,7 +334,8 @@ class Agent {
         () => this.#ownAddresses.check(this.#gate),
         () => this.#gate.check(),
         () => this.#leases.check(),
-        () => this.#state.check(),
+        () => this.#state.check(isMirrorStopping(this.#node)),
+        () => this.#deadDisk.check(this.#node),
         () => this.#marks.check(),
         () => this.#storeRun(),
         () => this.#links.udp.check(),

@@ -135,6 +135,8 @@ async function storeState(directory: string, state: DurableState): Promise<boole
   )
 }
 
+const suspectInterval = 3_000
+
 export interface StateWriterOptions {
   readonly directory: string
   /** This write and all earlier ones are on disk. */
@@ -169,10 +171,10 @@ export class StateWriter {
     void this.#run()
   }
 
-  /** Call about once a second. A failing disk may never respond. */
-  check(): void {
+  /** Call about once a second. A failing disk may never respond. `isSuspect` brings the trial write forward. */
+  check(isSuspect = false): void {
     const last = this.#last
-    const least = this.#options.trialInterval ?? trialInterval
+    const least = isSuspect && !this.#busy ? suspectInterval : (this.#options.trialInterval ?? trialInterval)
     if (last === undefined || elapsed(this.#lastAt, monotonicNow()) < least) return
     if (this.#busy) this.#options.failed(last.write, "a write is hanging")
     else if (this.#waiting === undefined) this.write(last.write, last.state)

@@ -161,6 +161,10 @@ export class Drbd {
     }
   }
 
+  suspend(minor: number): Promise<void> {
+    return this.#tools.end(["drbdsetup", "suspend-io", String(minor)])
+  }
+
   /** Completes the suspended writes without the peer. */
   resume(minor: number): Promise<void> {
     return this.#tools.end(["drbdsetup", "resume-io", String(minor)])

@@ -24,6 +24,9 @@ import { killUsers } from "./users.ts"
 const pollInterval = 50
 const tendInterval = 500
 
+/** Time in ms that DRBD gets to resume writes by itself when the peer is back. */
+const needlessAfter = 2_000
+
 /** The values of the record `stale`. */
 export const staleness = { failed: "failed", unflushed: "unflushed" }
 
@@ -55,6 +58,8 @@ export abstract class DrbdReplica implements ReplicaResource {
   /** The agent itself has detached the disk, which therefore lacks no acknowledged write. */
   #isGivenUp = false
   #isHung = false
+  /** Since when writes are suspended although the peer is in sync. */
+  #needlessSince: number | undefined
   #mending: Promise<void> | undefined
   #tending: Promise<void> | undefined
   #lastFailure = ""
@@ -314,14 +319,20 @@ export abstract class DrbdReplica implements ReplicaResource {
     }
   }
 
-  /** On the primary: resumes writes that wait for a peer outside the set, and lets the peer connect again. */
+  /** On the primary: suspends or resumes writes as the set demands, and lets the peer connect again. */
   #mend(): Promise<void> {
-    const { isPrimary, isSuspended, isStandAlone, minors } = this.look()
-    const resumes = isSuspended && this.#awaited?.length === 0
+    const { isPrimary, isSuspended, isStandAlone, isMirrored, hasPeerLostDisk, minors } = this.look()
+    const now = performance.now()
+    this.#needlessSince = isSuspended && isMirrored ? (this.#needlessSince ?? now) : undefined
+    // DRBD suspends nothing when the peer's disk fails, and does not end a suspension that it has not begun.
+    const suspends = !isSuspended && hasPeerLostDisk && (this.#awaited?.length ?? 0) > 0
+    const isNeedless = now - (this.#needlessSince ?? now) > needlessAfter
+    const resumes = isSuspended && (this.#awaited?.length === 0 || isNeedless)
     // DRBD drops the connection if the peer has diverged.
     const connects = isStandAlone && !this.#isChanging && !this.#isGivenUp && this.peer !== undefined
-    if (!isPrimary || !(resumes || connects)) return Promise.resolve()
+    if (!isPrimary || !(suspends || resumes || connects)) return Promise.resolve()
     const mend = async (): Promise<void> => {
+      if (suspends) for (const minor of minors) await this.drbd.suspend(minor)
       if (resumes) for (const minor of minors) await this.drbd.resume(minor)
       if (connects) await this.connect(0, false)
     }

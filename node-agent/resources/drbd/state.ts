@@ -13,6 +13,7 @@ export interface DiskState {
   readonly isSuspended: boolean
   /** DRBD has detached the local disk, or is about to. */
   readonly hasLostDisk: boolean
+  readonly hasPeerLostDisk: boolean
   /** The local data is complete, and DRBD knows of none that is newer. */
   readonly isUsable: boolean
   readonly isIncomplete: boolean
@@ -21,6 +22,8 @@ export interface DiskState {
   /** Without the counters, for operators and to notice a change. */
   readonly text: string
 }
+
+const isLost = (disk: string): boolean => disk === "Diskless" || disk === "Failed"
 
 export function stateOf(volumes: readonly Volume[]): DiskState {
   const all = (holds: (volume: Volume) => boolean): boolean => volumes.length > 0 && volumes.every(holds)
@@ -34,7 +37,8 @@ export function stateOf(volumes: readonly Volume[]): DiskState {
     isStandAlone: all(({ connection }) => connection === "StandAlone"),
     isReceiving: all(({ peerRole }) => peerRole === "Primary"),
     isSuspended: volumes.some(({ isSuspended }) => isSuspended),
-    hasLostDisk: volumes.some(({ disk }) => disk === "Diskless" || disk === "Failed"),
+    hasLostDisk: volumes.some(({ disk }) => isLost(disk)),
+    hasPeerLostDisk: volumes.some(({ peerDisk }) => isLost(peerDisk)),
     isUsable: all(({ disk }) => disk === "UpToDate" || disk === "Consistent"),
     isIncomplete: all(({ disk }) => disk === "Inconsistent"),
     // An operator can change the protocol while DRBD runs.

@@ -152,6 +152,16 @@ test("[DR1] suspended writes go on once the peer has left the set, and not befor
   expect(machine.told).toEqual(["resume-io"])
 })
 
+test("[DR1] writes are suspended while a peer without its disk is in the set", async () => {
+  const machine = new Machine(connected)
+  await machine.disk.waitFor([a2], 0, signal)
+  machine.state = connected.replace("/UpToDate", "/Diskless")
+  machine.after["suspend-io"] = machine.state.replace(" r-", " s-")
+  await machine.disk.progress(epoch)
+  await machine.disk.waitFor([], 0, signal)
+  expect(machine.told).toEqual(["suspend-io", "resume-io"])
+})
+
 test("[DR2] programs are killed and the disk is detached before suspended writes end", async () => {
   const machine = new Machine(connected)
   await machine.disk.releaseWrites()
