@@ -99,6 +99,8 @@ type Answers<Config, Draft> = Ending<Config, Draft> & {
   occupies?(config: Config): readonly string[]
   /** A few words that tell an operator in the status which resource this is. Never a secret. */
   label(config: Config): string
+  /** The TCP port at which its replicas reach each other, if the gate does not close it (SPEC C24). */
+  peerPort?(draft: Draft): number | undefined
   /** No check can tell whether it runs, so an operator must confirm a failed stop (SPEC H7.1). */
   isUnmonitored?(config: Config): boolean
   /** Where it stores the highest fencing token, for operators. Omitted if it compares none. */

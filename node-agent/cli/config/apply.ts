@@ -13,15 +13,18 @@ import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.t
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
 import { exitStatus, failure, print, usageFailure, warn } from "../../host/output.ts"
+import { mirrorOf } from "../../resources/directory/mirror-of.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { clusterFactsIn, clusterModel } from "../../status/preview/cluster-model.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus, withAgent } from "../agent-client.ts"
 import { noteChange, noteFields, noteWarnings } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
+import { mirrorAsker } from "../operator/mirror/ask.ts"
 import { refuseAbsentOwners } from "./absent-owners.ts"
 import { agentForSteps, makeSteps } from "./apply-steps.ts"
 import { changeRiskLines, profileLines } from "./check/profile-lines.ts"
+import { refuseMirrorChanges } from "./mirror-changes.ts"
 import { readNote } from "./older-agents.ts"
 import { nameSitesBehind } from "./other-sites.ts"
 import { lowerTokenLines } from "./preview/fencing-tokens.ts"
@@ -140,6 +143,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const here = stepsAt(steps, siteId(status.node.site))
   const isPossible = steps.length > 0 && steps.every((step) => step.change.refusals.length === 0)
   const next = isPossible ? read.value : active
+  await refuseMirrorChanges(active, next, mirrorAsker(runtimeDirectory))
   const findings = change.findings ?? (await preflight({ active, next, text }, runtimeDirectory))
   const outlook = failoverChanges(active, next, findings, isPossible ? clusterFactsIn(status) : {})
   const dead = unrunnable(next, findings)
@@ -154,10 +158,12 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   }
   for (const line of transferLines(steps, status, destroyed)) print(line)
   if (change.isByHand)
-    for (const { name, replicas } of active.services)
+    for (const { name, replicas, resources } of active.services)
       if (replicas === true && !read.value.services.some((each) => each.name === name))
         print({
-          warning: `all instances of ${name} stay replicas. To keep using a database: quorumbeat service remove ${name}`,
+          warning: mirrorOf({ resources })
+            ? `the data of ${name} stays in its images. To get the plain directories back: quorumbeat service remove ${name}`
+            : `all instances of ${name} stay replicas. To keep using a database: quorumbeat service remove ${name}`,
         })
   if (isPossible) for (const line of changeRiskLines(active, next)) print(line)
   for (const line of firstStartLines(active, next)) print(line)

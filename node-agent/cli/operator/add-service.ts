@@ -5,6 +5,7 @@ import type { CloneConfig, ClusterConfig, ServiceConfig } from "../../../protoco
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import { type CommandFailure, exitStatus, failure, lineText, print, usageFailure } from "../../host/output.ts"
+import { outermost } from "../../resources/systemd/data/paths.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -24,6 +25,7 @@ import { refuseDuplicates, refuseUsedAddresses } from "../config/used-addresses.
 import { uninterruptedOnceCommitted } from "../interruption.ts"
 import { hasTerminal } from "./action.ts"
 import { Adoption } from "./adding/adoption.ts"
+import { completeMirror, mirrorFor, wantedMirror } from "./adding/data.ts"
 import { cloneNameOf, cloneOf, describeClone, onEveryNode } from "./adding/every-node.ts"
 import {
   acceptData,
@@ -37,6 +39,7 @@ import { type AddOptions, options } from "./adding/options.ts"
 import { fullNames, type Plan, partsOf, readPlan, withTimeouts } from "./adding/plan.ts"
 import { disableAtBoot, enabledUnits, mayDisable, withoutEnabled } from "./enabled-units.ts"
 import { awaitStart } from "./first-start.ts"
+import { withMirror } from "./mirror/plan.ts"
 import { addAddress, currentFile, refuseUnfinished } from "./services.ts"
 import { accept, askYesOrNo, type Risk, sharedDataQuestion, watchdogRisk } from "./watchdog-risk.ts"
 
@@ -47,8 +50,8 @@ export const addService = action({
 another node uses, a lost node's virtual IP is blocked in its own kernel (the gate). Otherwise a watchdog resets a node
 that cannot stop them, unless every node has a fence device. Repeating the command changes nothing.
 
-The command names the data that would stay behind in a failover. If the first start fails, it removes the service,
-and starts what ran before.
+With --data, a directory is mirrored between two nodes, and follows the service. The command names other data that
+would stay behind in a failover. If the first start fails, it removes the service, and starts what ran before.
 
 \`quorumbeat service add ip ADDRESS [NAME]\` adds a virtual IP alone.`,
   words: ["NAME", "[ADDRESS]", "[NAME]"],
@@ -56,6 +59,7 @@ and starts what ran before.
   examples: [
     "service add web --ip 10.0.0.50/24 --unit nginx",
     "service add web --ip 10.0.0.50/24 --unit nginx --shared-data no --yes",
+    "service add shop --ip 10.0.0.52/24 --unit mariadb --data /var/lib/mysql",
     "service add proxy --ip 10.0.0.51/24 --unit haproxy --every-node",
     "service add accounts --ip 10.0.0.62/24 --postgresql /var/lib/postgresql/15/main",
     "service add ip 10.0.0.50/24 web",
@@ -64,6 +68,7 @@ and starts what ran before.
     const hasParts = values.ip.length + values.unit.length > 0 || values.postgresql !== undefined
     if (hasParts && address === undefined) return add(name, values)
     if (hasParts) throw usageFailure(`unexpected \`${address}\`; see \`quorumbeat service add --help\``)
+    if (values.data.length > 0) throw usageFailure("--data needs --unit")
     if (values["every-node"]) throw usageFailure("--every-node needs --ip and --unit")
     if (values["accept-local-data"] && address === undefined) return acceptData(name, values["runtime-dir"])
     if (name === "ip" && address !== undefined) return addAddress(address, other, values)
@@ -89,13 +94,21 @@ async function add(name: string, asked: AddOptions): Promise<number> {
     (text, old) => (old ? withoutService(text, old.name, active.version) : text),
     current,
   )
+  const inFull = { ...asked, unit: await fullNames(asked.unit, active) }
+  let parts = partsOf(name, inFull, active)
+  const mirror = await mirrorFor(wantedMirror(name, asked), { active, existing }, inFull)
+  if (existing !== undefined && asked.data.length > 0 && mirror === undefined)
+    throw usageFailure(
+      `service ${name} already exists without a mirror: run quorumbeat service remove ${name}, and repeat this command`,
+    )
   const planOf = (parts: NewService, keys: NewService["keys"] = {}): Plan => {
-    const whole = { ...parts, keys: { ...parts.keys, local_data: existing?.localData, ...keys } }
+    const own: NewService = { ...parts, keys: { ...parts.keys, local_data: existing?.localData, ...keys } }
+    const whole = mirror === undefined ? own : withMirror(own, mirror)
     const text = (isEverywhere ? onEveryNode(whole) : [whole]).reduce(
       (file, service) => withService(file, service, active.version + 1, active.timings.lease),
       rest,
     )
-    return readPlan(withTimingsForServices(text, active), name)
+    return { ...readPlan(withTimingsForServices(text, active), name), mirror }
   }
   const isStrict = existing === undefined && !asked.force
   const check = async (plan: Plan): Promise<readonly NodeFindings[]> => {
@@ -106,17 +119,18 @@ async function add(name: string, asked: AddOptions): Promise<number> {
     await refuseUsedAddresses(active, plan.next, runtimeDirectory)
     throw notAdded(names, found, asked)
   }
-  let parts = partsOf(name, { ...asked, unit: await fullNames(asked.unit, active) }, active)
   let plan = planOf(parts)
   refuseUsedParts(active, plan.clone ?? plan.service, names)
   if (isStrict) await refuseDuplicates(name, active, plan.next, runtimeDirectory)
-  const refusesDatabases = isStrict && !isEverywhere && !asked["accept-local-data"]
-  if (refusesDatabases && asked["shared-data"] === "no") refuseDatabases(name, asked.unit)
+  const refusesDatabases = isStrict && !isEverywhere && !asked["accept-local-data"] && mirror === undefined
+  const findData = async (): Promise<readonly string[]> =>
+    dataIn(await preflight({ active, ...plan, also: names }, runtimeDirectory))
+  if (refusesDatabases && asked["shared-data"] === "no") await refuseDatabases(name, asked.unit, findData)
   if (asked.unit.length > 0) {
     // A mistyped unit is found before the question.
     parts = withTimeouts(parts, existing ? [] : await check(plan), oldClone ?? existing)
     const proof = isEverywhere ? undefined : await proofFor((keys) => planOf(parts, keys), asked, existing)
-    if (refusesDatabases && proof === "gate") refuseDatabases(name, asked.unit)
+    if (refusesDatabases && proof === "gate") await refuseDatabases(name, asked.unit, findData)
     parts = { ...parts, keys: { ...parts.keys, proof } }
     plan = planOf(parts)
   }
@@ -128,12 +142,24 @@ async function add(name: string, asked: AddOptions): Promise<number> {
       `service ${name} already exists with other settings: change it with quorumbeat config apply FILE, or remove it first`,
     )
   const findings = await check(plan)
-  if (existing !== undefined) return repeat(name, active, findings, asked)
+  if (existing !== undefined) return repeat(existing, active, findings, asked)
   const data = dataIn(findings)
   const isAsked = data.length > 0 && !asked["accept-local-data"] && !asked.yes && hasTerminal()
-  const mayRunEverywhere = plan.service.proof.kind === "gate" && asked.postgresql === undefined
-  if (isAsked && (await askAboutData(name, data, mayRunEverywhere)) === "every-node")
-    return add(name, { ...asked, "every-node": true })
+  const isGated = plan.service.proof.kind === "gate"
+  const choices = {
+    mayRunEverywhere: isGated && plan.service.replicas !== true,
+    mayMirror: asked.postgresql === undefined && active.sites.length === 1 && plan.service.nodes.length === 2,
+  }
+  const answer = isAsked ? await askAboutData(name, data, choices) : undefined
+  if (answer === "every-node") return add(name, { ...asked, "every-node": true })
+  if (answer === "mirror")
+    return add(name, {
+      ...asked,
+      data: outermost([...asked.data, ...data]),
+      "data-from": mirror?.source,
+      "shared-data": isGated ? "no" : "yes",
+    })
+  if (mirror !== undefined) print(mirror.summary)
   if (data.length > 0 && (isAsked || asked["accept-local-data"])) plan = planOf(parts, { local_data: data })
   return carryOut(plan, { text: current, active }, findings, asked)
 }
@@ -152,7 +178,16 @@ async function carryOut(
   const added = clone === undefined ? [name] : [name, clone.name]
   const adoption =
     asked.unit.length > 0 || asked.postgresql !== undefined
-      ? new Adoption({ name, added, next, before: before.text, after: text, isForced, runtimeDirectory })
+      ? new Adoption({
+          name,
+          added,
+          next,
+          before: before.text,
+          after: text,
+          isForced,
+          runtimeDirectory,
+          originals: plan.mirror?.originals,
+        })
       : undefined
   const notice = `still waiting for the first start of ${name}, to put back what ran before if it fails; Ctrl-C ends that`
   await uninterruptedOnceCommitted(notice, async (commit) => {
@@ -175,20 +210,22 @@ async function carryOut(
   })
   nameUnchecked(findings, asked)
   if (adoption === undefined) await awaitStart(name, runtimeDirectory)
-  else if (asked.postgresql === undefined && dataIn(findings).length > 0)
+  else if (service.replicas !== true && dataIn(findings).length > 0)
     await moveToData(name, adoption.earlierNodes, runtimeDirectory)
   if (clone !== undefined) await describeClone(clone.name, runtimeDirectory)
   else if (asked.unit.length > 0) await settleData(name, service.localData ? [] : dataIn(findings), asked)
+  await completeMirror(service, runtimeDirectory)
   return exitStatus.done
 }
 
 /** For a service that exists with these settings. */
 async function repeat(
-  name: string,
+  service: ServiceConfig,
   active: ClusterConfig,
   findings: readonly NodeFindings[],
   asked: AddOptions,
 ): Promise<number> {
+  const { name } = service
   print(`service ${name} already exists with these settings`)
   for (const line of findingLines(otherFindings(findings))) print(line)
   noteChange(false)
@@ -197,6 +234,7 @@ async function repeat(
   if (await mayDisable(enabled, asked.yes)) await disableAtBoot(enabled, asked["runtime-dir"])
   nameUnchecked(findings, asked)
   await settleData(name, dataIn(findings), asked)
+  await completeMirror(service, asked["runtime-dir"])
   return exitStatus.done
 }
 
@@ -243,7 +281,9 @@ async function writesSharedData(asked: AddOptions, existing: ServiceConfig | und
   const given = asked["shared-data"]
   if (given !== undefined) return given === "yes"
   if (existing !== undefined) return existing.proof.kind === "watchdog" || existing.proof.kind === "operator"
-  const question = sharedDataQuestion(asked.unit.join(" or "))
+  const question = sharedDataQuestion(
+    asked.unit.join(" or ") + (asked.data.length > 0 ? ", apart from the mirror," : ""),
+  )
   if (!hasTerminal()) throw usageFailure(`${question} Answer with --shared-data yes or --shared-data no`)
   return askYesOrNo(question)
 }
@@ -308,8 +348,13 @@ function notAdded(
   return failure([verdict, ...lines, advice].join("\n"))
 }
 
-function riskOf({ next, service }: Plan): Risk | undefined {
+function riskOf({ next, service, mirror }: Plan): Risk | undefined {
   if (service.proof.kind === "watchdog") return watchdogRisk(next, service)
+  if (mirror !== undefined)
+    return [
+      "The program is stopped on both nodes while its data is copied.",
+      `${service.name} is down meanwhile`,
+    ]
   if (service.replicas !== true) return undefined
   return [
     "The cluster takes over the server that has data, and copies it to the other nodes.",

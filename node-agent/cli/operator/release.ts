@@ -1,5 +1,5 @@
 /**
- * Hands a database back to its operators before its service is removed (SPEC RS34).
+ * Hands a database or a mirrored directory back to its operators before its service is removed (SPEC RS34).
  *
  * The in-sync set outlives the service. It is first reduced to the last primary, because only that node will
  * have the writes made outside the cluster if the service is added again.
@@ -9,12 +9,15 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { type NodeId, serviceName } from "../../../protocol/units.ts"
 import { pollUntil } from "../../host/kernel/waiting/poll.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
-import { failure, print, withNextStep } from "../../host/output.ts"
+import { failure, ignoreFailure, print, withNextStep } from "../../host/output.ts"
+import type { DirectoryResource } from "../../resources/directory/description.ts"
 import type { ServiceEntry } from "../../status/report/status.ts"
 import { askCore, commandAgent, fetchConfiguration, fetchStatus, Refusal } from "../agent-client.ts"
 import type { NodeCopy } from "../config/preview/copies.ts"
 import { agentAt } from "../site-agent.ts"
 import type { Instances } from "./instances.ts"
+import { mirrorAsker } from "./mirror/ask.ts"
+import { leftoverLines } from "./mirror/leftovers.ts"
 
 /** Times in ms. */
 const stopTimeout = 300_000
@@ -38,7 +41,6 @@ export async function removeWithReplicas(
   remove: () => Promise<number>,
   look: () => Promise<readonly NodeCopy[]>,
 ): Promise<number> {
-  const { name } = instances
   const service = await instances.service()
   const last = service.last_primary
   const answer = last === undefined ? undefined : await instances.ask(last)
@@ -52,13 +54,55 @@ export async function removeWithReplicas(
     }
     return status
   }
+  const { status, released } = await releaseAndRemove(instances, service, remove)
+  for (const line of stateLines(await settled(look), released)) print(line)
+  return status
+}
+
+/** Like `removeWithReplicas`. Only the last primary can give the data back, so it must be there. */
+export async function removeWithMirror(
+  instances: Instances,
+  remove: () => Promise<number>,
+  mirror: DirectoryResource,
+): Promise<number> {
+  const { name, runtimeDirectory } = instances
+  const service = await instances.service()
+  const nodes = (service.replicas ?? []).map(({ node }) => node)
+  const ask = mirrorAsker(runtimeDirectory)
+  const last = service.last_primary
+  const answer = last === undefined ? undefined : await instances.ask(last)
+  if (answer?.kind === "error")
+    throw failure(`${name} was not removed, because ${last} has to give its data back: ${answer.error}`)
+  const { status, released } =
+    last === undefined
+      ? { status: await remove(), released: undefined }
+      : await releaseAndRemove(instances, service, remove)
+  for (const line of await leftoverLines(nodes, mirror, released, ask)) print(line)
+  return status
+}
+
+/**
+ * For a service whose data is given up after a failed first start. If the in-sync set is not final, its floor
+ * holds back the next service of this name (SPEC RS35.2). The removal must go on even if this fails.
+ */
+export async function endSet(instances: Instances): Promise<void> {
+  const stopped = await stop(instances).catch(ignoreFailure)
+  const { nodes } = await fetchConfiguration(instances.runtimeDirectory)
+  const primary = nodes.find(({ name }) => name === stopped?.last_primary)
+  if (primary !== undefined) await reduceSet(instances, primary.id, true).catch(ignoreFailure)
+}
+
+async function releaseAndRemove(
+  instances: Instances,
+  service: ServiceEntry,
+  remove: () => Promise<number>,
+): Promise<{ readonly status: number; readonly released: Released }> {
+  const { name } = instances
   await refuseEarly(instances, service)
   try {
     // A failover may have come before the stop.
     const released = await release(instances, service, await stop(instances))
-    const status = await remove()
-    for (const line of stateLines(await settled(look), released)) print(line)
-    return status
+    return { status: await remove(), released }
   } catch (cause) {
     const next = `${name} may be stopped now. Repeat the command, or keep the service: quorumbeat service start ${name}`
     throw withNextStep(cause, next)

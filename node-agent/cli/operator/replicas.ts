@@ -1,7 +1,9 @@
 /** `quorumbeat service restart` and `reinit`: work on the instances of a running service with replicas. */
+
 import { serviceName } from "../../../protocol/units.ts"
 import { pendingRestart, settingsRejected } from "../../core/step/replica.ts"
 import { exitStatus, failure, print, succeeded, usageFailure } from "../../host/output.ts"
+import { mirrorOf } from "../../resources/directory/mirror-of.ts"
 import type { ServiceEntry } from "../../status/report/status.ts"
 import { dataWords } from "../../status/verdict/services/copies.ts"
 import { secondText } from "../../status/verdict/words.ts"
@@ -54,16 +56,19 @@ export async function restartInstances(instances: Instances, only: string | unde
     throw failure(
       `${absent.node} does not follow the primary: wait for it, or restart single nodes with quorumbeat service restart ${instances.name} NODE`,
     )
-  let hasOperations = false
+  const { services } = await fetchConfiguration(instances.runtimeDirectory)
+  // A mirror cannot restart under the programs that use it, so these move away.
+  const isMirror = mirrorOf(services.find(({ name }) => name === instances.name)) !== undefined
+  let restartsInPlace = false
   for (const { node } of chosen) {
     const answer = succeeded(await instances.ask(node), "nothing was restarted")
-    hasOperations = answer.has_operations
+    restartsInPlace = answer.has_operations && !isMirror
   }
   const restart = async (node: string): Promise<ServiceEntry> => {
     const current = (await instances.running()).primary
     print(`${node}: restarting the ${node === current ? "primary" : "replica"}`)
     noteChange()
-    if (node === current && !hasOperations) await switchOver(instances, node)
+    if (node === current && !restartsInPlace) await switchOver(instances, node)
     else await instances.run(node, "restart")
     return await untilBack(instances, before, node)
   }

@@ -6,6 +6,7 @@ import { appliesTo } from "../../../protocol/configuration/scope.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { readConfigText, readEditedText, sha256Hex } from "../../host/files/toml-file.ts"
 import { exitStatus, failure, print, usageFailure, valid } from "../../host/output.ts"
+import { mirrorOf } from "../../resources/directory/mirror-of.ts"
 import { fetchConfiguration, fetchConfigurationText } from "../agent-client.ts"
 import { applyText, type Consent } from "../config/apply.ts"
 import { copiesOf } from "../config/preview/copies.ts"
@@ -16,7 +17,7 @@ import { raisedTimingsLines, withTimingsForServices } from "../config/text/timin
 import { readInput } from "../input.ts"
 import { confirmed, hasTerminal } from "./action.ts"
 import { Instances } from "./instances.ts"
-import { removeWithReplicas } from "./release.ts"
+import { removeWithMirror, removeWithReplicas } from "./release.ts"
 
 /** `service add ip`. `name` defaults to a name derived from the address. */
 export async function addAddress(
@@ -106,15 +107,16 @@ export async function removeService(
   refuseReferenced(active, name)
   const remove = () => applyFile(withoutService(text, name, active.version + 1), runtimeDirectory)
   const look = () => copiesOf(name, { next: active, text }, runtimeDirectory)
-  const hasReplicas = active.services.some((each) => each.name === name && each.replicas === true)
-  const status = await (hasReplicas
-    ? removeWithReplicas(new Instances(name, runtimeDirectory), remove, look)
-    : remove())
-  const { resources = [] } = active.services.find((each) => each.name === name) ?? {}
+  const { resources = [], replicas } = active.services.find((each) => each.name === name) ?? {}
+  const instances = new Instances(name, runtimeDirectory)
+  const mirror = mirrorOf({ resources })
+  let status: number
+  if (mirror !== undefined) status = await removeWithMirror(instances, remove, mirror)
+  else status = await (replicas === true ? removeWithReplicas(instances, remove, look) : remove())
   const units = resources.flatMap((resource) => ("unit" in resource ? [resource.unit] : [])).join(" ")
   if (status === exitStatus.done && units !== "")
     print(
-      `units that were disabled at boot stay disabled. To run them without the cluster, on one node: systemctl enable --now ${units}`,
+      `units that were disabled at boot stay disabled. To run them without the cluster, on ${mirror ? "the node with the data" : "one node"}: systemctl enable --now ${units}`,
     )
   const guarded = active.services.filter(({ proof }) => proof.kind === "watchdog").map((each) => each.name)
   if (status === exitStatus.done && guarded.join() === name)

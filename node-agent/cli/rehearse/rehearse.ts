@@ -25,6 +25,7 @@ import { askNode } from "../questions.ts"
 import { agentAt, agentFor } from "../site-agent.ts"
 import { askerAt } from "./client/ask.ts"
 import { finalOutlook } from "./forecast.ts"
+import type { ReadMark } from "./mirror-mark.ts"
 import type { Switchover } from "./observer.ts"
 import { refusalsOf, whyNotHere } from "./refusals.ts"
 import { RoundTrip, type TripOptions } from "./round-trip.ts"
@@ -34,6 +35,8 @@ interface Report {
   outcome: "planned" | "refused" | "passed" | "failed" | "interrupted"
   readonly trips: readonly Trip[]
   readonly switchovers: Switchover[]
+  /** Only for mirrored directories. */
+  marks?: readonly ReadMark[]
   /** Why the rehearsal did not begin, or why it stopped. */
   readonly problems: string[]
   readonly not_restored: string[]
@@ -183,11 +186,15 @@ async function carryOut(
     report.problems.push(problem)
     say(`problem: ${problem}`)
   }
+  const marked = (mark: ReadMark): void => {
+    report.marks = [...(report.marks ?? []), mark]
+    say(`${mark.service}: a mark that ${mark.written_on} wrote to the mirror was read on ${mark.read_on}`)
+  }
   const ask = await askerAt(options.runtimeDirectory)
   say(`\n${gapMeaning}\n`)
   for (const trip of report.trips.filter(({ skipped }) => skipped === undefined)) {
     report.not_restored.push(
-      ...(await new RoundTrip(survey, trip, { ...options, ask, switched, failed }).run()),
+      ...(await new RoundTrip(survey, trip, { ...options, ask, switched, marked, failed }).run()),
     )
     if (signal.aborted || report.problems.length + report.not_restored.length > 0) break
   }

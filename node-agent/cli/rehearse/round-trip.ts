@@ -15,13 +15,16 @@ import { expectedFailure } from "../../host/output.ts"
 import type { Survey, Trip } from "../../status/preview/rehearsal.ts"
 import { ticketObstacles } from "../../status/preview/ticket-move.ts"
 import type { StatusAnswer } from "../../status/report/answer.ts"
-import { duration, shownReason } from "../../status/verdict/words.ts"
+import { duration } from "../../status/verdict/words.ts"
 import { askCore, fetchStatus, Refusal } from "../agent-client.ts"
 import { findNode } from "../operator/commands.ts"
+import { mirrorAsker } from "../operator/mirror/ask.ts"
 import { operatorName } from "../operator/name.ts"
 import { checkTargetSite } from "../operator/target-site.ts"
 import { Client, type ClientOptions } from "./client/client.ts"
+import { MirrorMarks, type ReadMark } from "./mirror-mark.ts"
 import { holdsTicket, type Observation, Observer, type Switchover } from "./observer.ts"
+import { describe, isHeldBack, isLeaving } from "./placement.ts"
 import { faultsOf } from "./refusals.ts"
 import { failedTargets, tellTarget, type Visit } from "./results.ts"
 
@@ -32,6 +35,7 @@ export interface TripOptions {
   /** Ends the way out. The way back is always completed. */
   readonly signal: AbortSignal
   readonly switched: (switchover: Switchover) => void
+  readonly marked: (mark: ReadMark) => void
   readonly ask: ClientOptions["ask"]
   readonly failed: (problem: string) => void
 }
@@ -49,6 +53,7 @@ export class RoundTrip {
   readonly #survey: Survey<StatusAnswer>
   readonly #services: readonly ServiceConfig[]
   readonly #observer: Observer
+  readonly #marks: MirrorMarks
   readonly #clients: readonly Client[]
   readonly #away: { readonly site: string; readonly ticket: string } | undefined
   readonly #timeout: number
@@ -75,6 +80,7 @@ export class RoundTrip {
     this.#options = options
     this.#survey = survey
     this.#services = names.flatMap((name) => survey.config.services.filter((each) => each.name === name))
+    this.#marks = new MirrorMarks(this.#services, mirrorAsker(options.runtimeDirectory))
     const patience = Math.max(patienceMin, options.hold)
     this.#clients = this.#services.map(
       (service) => new Client({ ...options, config: survey.config, service, patience }),
@@ -106,11 +112,17 @@ export class RoundTrip {
     await this.#watchGaps(this.#away === undefined ? this.#trip.from : site)
     const left = await waitingFor("the services to return", () => this.#comeBack())
     await told
+    if (left.length === 0 && this.#served.length > 0)
+      await this.#readMarks(this.#before).catch((cause) => this.#fail(expectedFailure(cause).message))
     if (left.length === 0)
       await waitingFor("the cluster to be healthy again", () => this.#awaitHealth()).catch((cause) =>
         this.#fail(reasonOf(cause)),
       )
     return left
+  }
+
+  async #readMarks(placed: readonly ServicePlacement[]): Promise<void> {
+    for (const mark of await this.#marks.read(placed)) this.#options.marked(mark)
   }
 
   /** Never rejects. */
@@ -173,7 +185,7 @@ export class RoundTrip {
 
   async #goOut(): Promise<void> {
     const { signal, hold } = this.#options
-    await this.#observe()
+    await this.#marks.write((await this.#observe()).here)
     await Promise.all(this.#clients.map((client) => client.begin()))
     await this.#watchGaps(this.#trip.to)
     const { here } = await this.#observe()
@@ -210,6 +222,8 @@ export class RoundTrip {
       }
       if (arrival !== undefined && performance.now() >= arrival.at + hold && !this.#isChecking) {
         if (isHoldOver) {
+          await this.#readMarks(services)
+          await this.#marks.write(services)
           this.#served = services
           return
         }
@@ -460,16 +474,6 @@ export class RoundTrip {
   }
 }
 
-function isHeldBack({ is_halted, reason_code }: ServicePlacement): boolean {
-  return is_halted || reason_code === "maintenance"
-}
-
-function isLeaving({ reason_code }: ServicePlacement): boolean {
-  return ["awaiting-replica", "preparing-switchover", "stops-after", "stopping", "ticket-moving"].includes(
-    reason_code ?? "",
-  )
-}
-
 function commandFor({ name }: ServicePlacement): string {
   return `an operator has given a command for ${name}`
 }
@@ -480,10 +484,4 @@ function timeoutOf({ timings }: ClusterConfig, services: readonly ServiceConfig[
     (sum, each) => sum + each.stopTimeout + each.startTimeout,
     allowance + timings.wanSilent,
   )
-}
-
-function describe(service: ServicePlacement): string {
-  const { name, state, owner } = service
-  const reason = shownReason(service)
-  return `${name} is ${state}${owner === undefined ? "" : ` on ${owner}`}${reason === undefined ? "" : ` (${reason})`}`
 }

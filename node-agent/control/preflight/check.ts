@@ -14,11 +14,14 @@ import { isUnstoppable } from "../../host/watchdog/drivers.ts"
 import { watchdogProblem } from "../../host/watchdog/preflight.ts"
 import { keepalivedUse } from "../../resources/command/keepalived-scripts.ts"
 import { wrappedProblems } from "../../resources/command/wrapped.ts"
+import { mirrorOf } from "../../resources/directory/mirror-of.ts"
 import { anyDriverOf } from "../../resources/drivers.ts"
 import type { DataCopy, MachineCheck } from "../../resources/resource.ts"
 import { checkProblems } from "../checks/command.ts"
 import { expectedBypass } from "../fence/gate-bypass.ts"
 import { fenceProblemsHere } from "../fence/installed.ts"
+import { closedMirrorPort } from "../firewall/mirror-port.ts"
+import { readOwnRuleset } from "../firewall/ruleset.ts"
 import { type PortUse, portUses } from "./ports.ts"
 
 /** The parts of a configuration that a node is asked to check. */
@@ -79,6 +82,9 @@ export async function checkMachine(
   const found = await Promise.all([
     ...wanted.map((service) => checkService(config, service, checklist.copies)),
     ...services.filter((service) => wanted.includes(service)).map(checkGate),
+    ...services
+      .filter((service) => wanted.includes(service))
+      .map((service) => checkMirrorPort(config, self, service)),
     ...checksOn(config, self.id)
       .filter(({ name }) => checklist.checks?.includes(name))
       .map(async (check) => {
@@ -125,6 +131,22 @@ async function checkGate(service: ServiceConfig): Promise<readonly MachineFindin
   return [
     { level: "problem", subject: `service ${name}`, text: bypass.detail, prevents: [name], isUngated: true },
   ]
+}
+
+async function checkMirrorPort(
+  config: ClusterConfig,
+  self: NodeConfig,
+  service: ServiceConfig,
+): Promise<readonly MachineFinding[]> {
+  const ruleset = mirrorOf(service) && (await readOwnRuleset())
+  if (ruleset === undefined) return []
+  return closedMirrorPort(config, self, service, ruleset).map(({ text, command }) => ({
+    level: "warning",
+    subject: `service ${service.name}`,
+    text: `${text}; run there: ${command}`,
+    prevents: [],
+    isDanger: true,
+  }))
 }
 
 export async function checkService(

@@ -10,6 +10,7 @@ import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import { readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
+import { MirrorAnswers, mirrorQuestion } from "../../resources/directory/questions.ts"
 import { EarlierServers, serverQuestion } from "../../resources/postgresql/adoption/earlier-server.ts"
 import { EarlierUnits, type UnitAnswer, unitQuestion } from "../../resources/systemd/earlier-units.ts"
 import { disableUnit } from "../../resources/systemd/systemctl.ts"
@@ -25,6 +26,7 @@ export const preflightQuestions = [
   v.object({ kind: v.literal("disable-unit"), unit: v.string() }),
   unitQuestion,
   serverQuestion,
+  mirrorQuestion,
 ] as const
 export type PreflightQuestion = v.InferOutput<(typeof preflightQuestions)[number]>
 
@@ -63,6 +65,7 @@ export class PreflightAnswers {
   readonly #requests = new Map<NodeId, { readonly id: string; readonly texts: string[] }>()
   readonly #units = new EarlierUnits()
   readonly #servers = new EarlierServers()
+  readonly #mirrors = new MirrorAnswers()
 
   async answer(
     from: NodeId,
@@ -74,6 +77,8 @@ export class PreflightAnswers {
       if (question.kind === "disable-unit") return await disableOwnUnit(question.unit, active, self)
       if (question.kind === "unit") return await this.#units.answer(question, resourcesOn(active, self))
       if (question.kind === "server") return this.#servers.answer(question, resourcesOn(active, self))
+      if (question.kind === "mirror")
+        return await this.#mirrors.answer(question.request, resourcesOn(active, self))
       const { id, part, parts, text } = question
       const known = this.#requests.get(from)
       const { texts } = known?.id === id ? known : { texts: [] }

@@ -1,10 +1,18 @@
 /** Checks whether this machine can mirror a directory, before the cluster starts it. Changes nothing. */
+import { existsSync } from "node:fs"
+import { reasonOf } from "../../../protocol/result.ts"
 import { driverProblem } from "../drbd/commands.ts"
 import type { MachineCheck } from "../resource.ts"
 import type { DirectoryResource } from "./description.ts"
-import { storageProblem } from "./image.ts"
+import { dataImage, storageProblem } from "./image.ts"
+import { mountPoints, placeProblem, roomProblem } from "./survey.ts"
 
-export async function checkDirectory({ images }: DirectoryResource): Promise<MachineCheck> {
-  const problems = [await driverProblem(), storageProblem(images)]
-  return { problems: problems.filter((each) => each !== undefined), warnings: [] }
+export async function checkDirectory({ images, paths, size }: DirectoryResource): Promise<MachineCheck> {
+  // With an image, the paths may be mounted from it, and a node that cannot grow it still runs the service.
+  const checks = existsSync(dataImage(images))
+    ? []
+    : [roomProblem(images, size), ...paths.map((path) => placeProblem(path, mountPoints()))]
+  const found = await Promise.all(checks.map((check) => check.catch(reasonOf)))
+  const problems = [await driverProblem(), storageProblem(images), ...found]
+  return { problems: problems.filter((problem) => problem !== undefined), warnings: [] }
 }

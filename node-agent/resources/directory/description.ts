@@ -84,6 +84,7 @@ export const directory = describeKind({
     { path: ["port"], value: port === undefined ? undefined : `tcp/${port}` },
     { path: ["minor"], value: minor === undefined ? undefined : `/dev/drbd${minor}` },
   ],
+  peerPort: ({ port }) => port,
   label: ({ paths }) => `mirror of ${paths[0]}${paths.length > 1 ? ` and ${paths.length - 1} more` : ""}`,
   storage: () => "none",
   dataDirectories: ({ images }) => [images],

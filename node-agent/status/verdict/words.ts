@@ -62,3 +62,8 @@ export function timeText(at: number): string {
 export function secondText(at: number): string {
   return timeText(at).slice(0, 19)
 }
+
+/** The options of `service add` that mirror these directories. */
+export function dataOptions(paths: readonly string[]): string {
+  return (paths.length > 0 ? paths : ["DIR"]).map((path) => `--data ${path}`).join(" ")
+}

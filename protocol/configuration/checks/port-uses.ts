@@ -1,4 +1,4 @@
-/** A gated port or a health port has one use on each node (SPEC C24). */
+/** A gated port, a health port or the port of a mirror has one use on each node (SPEC C24). */
 import { dotted } from "../errors.ts"
 import type { Draft, NodeDraft } from "../keys.ts"
 import { type Kinds, kindNamedBy } from "../kind.ts"
@@ -38,6 +38,11 @@ function usesOf(draft: Draft, service: Draft["services"][number], kinds: Kinds):
   const nodes = nodesOfService(draft, service)
   const gated = resources.flatMap((resource): readonly Use[] => {
     const kind = kindNamedBy(resource, kinds)
+    const peerPort = kind?.peerPort?.(resource)
+    if (peerPort !== undefined)
+      return [
+        { protocol: "tcp", port: peerPort, table: resource.table, key: "port", nodes, isDatabase: false },
+      ]
     const port = kind?.endsWith === "gate" ? kind.portOf(resource) : undefined
     if (port === undefined) return []
     const own = nodes.filter((node) => appliesTo(resource, node))

@@ -217,6 +217,7 @@ describe("[SU11] a unit with data of its own", { timeout: 300_000 }, () => {
     )
     const before = [await configuration(), await pids()]
     const terminal = a1.atTerminal(adding("notes"))
+    await terminal.answer("(--data /srv/notes --data /var/lib/notes)? [y/n] ", "n")
     await terminal.answer("every node? [y/n] ", "n")
     await terminal.answer("stays behind? [y/n] ", "n")
     expect(await terminal.ended).toEqual({ status: 1, output: expect.stringContaining(`data in ${paths}. `) })
@@ -226,6 +227,7 @@ describe("[SU11] a unit with data of its own", { timeout: 300_000 }, () => {
   it("keeps running on every node if it replicates by itself, and the address leaves a broken copy", async () => {
     const before = await pids()
     const terminal = a1.atTerminal(adding("notes"))
+    await terminal.answer("/var/lib/notes)? [y/n] ", "n")
     await terminal.answer("every node? [y/n] ", "y")
     await terminal.answer("[Y/n] ", "y")
     expect(await terminal.ended).toEqual({ status: 0, output: expect.stringContaining("notes runs on a") })

@@ -3,6 +3,7 @@
  * changed links. The operator's text is preserved, comments included. An impossible edit throws
  * `EditFailure`.
  */
+
 import {
   addressFamily,
   formatUdpAddress,
@@ -20,6 +21,7 @@ import {
 import { largestRing, ringAt, ringOf } from "../../../../protocol/proof-sheet/next-ring.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import { bracketed, type NewNode } from "../../../host/joining/new-node.ts"
+import { mirrorOf } from "../../../resources/directory/mirror-of.ts"
 import { docsDirectory } from "../../paths.ts"
 import { EditFailure } from "./edit-failure.ts"
 import { withTimingsFor } from "./timings-text.ts"
@@ -106,10 +108,26 @@ function nodeTable(
 export function withNode(text: string, config: ClusterConfig, node: NewNode, version: number): string {
   const id = 1 + Math.max(...config.nodes.map((each) => each.id))
   const neighbour = config.nodes.find(({ site }) => site === node.site)
-  const file = versioned(text, version).put("node", `${nodeTable(id, node, neighbour)}\n`)
+  const file = withSecondCopies(
+    versioned(text, version).put("node", `${nodeTable(id, node, neighbour)}\n`),
+    config,
+    node,
+  )
   const guarded = node.acceptsWatchdog === true ? withWatchdog(file, config, node) : file
   const ring = ringOf(config, Math.max(ringAt(config, node.site).nodes + 1, largestRing(config).nodes))
   return withTimingsFor(withTieBreaker(guarded, config, node.site), config, ring).text
+}
+
+/** A mirror that has lost a node gets the new one. A complete mirror keeps its two. */
+function withSecondCopies(before: TomlEditor, config: ClusterConfig, { name, site }: NewNode): TomlEditor {
+  let file = before
+  for (const service of config.services) {
+    const own = service.nodes.flatMap((id) => config.nodes.find((node) => node.id === id) ?? [])
+    if (mirrorOf(service) === undefined || own[0]?.site !== site) continue
+    const names = [...own.map((node) => node.name), name].slice(0, 2)
+    file = file.set([...pathOf(file, "service", service.name), "nodes"], names)
+  }
+  return file
 }
 
 /**
@@ -122,7 +140,7 @@ function withWatchdog(file: TomlEditor, config: ClusterConfig, { name, site }: N
     (service) =>
       service.proof.kind === "watchdog" &&
       tickets.some((ticket) => ticket.name === service.ticket) &&
-      file.get([...pathOf(file, "service", service.name), "nodes"]) === undefined,
+      [file.get([...pathOf(file, "service", service.name), "nodes"]) ?? name].flat().includes(name),
   )
   if (!isNeeded) return file
   const others = config.nodes.flatMap(({ watchdog }) => watchdog ?? [])

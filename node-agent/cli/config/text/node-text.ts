@@ -1,5 +1,7 @@
 /** Edits the text of `cluster.toml` to remove a node, and to let its site keep quorum without it. */
+
 import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
+import { mirrorOf } from "../../../resources/directory/mirror-of.ts"
 import { pathOf, withoutNodes, withoutTieBreakers } from "./cluster-text.ts"
 import { TomlEditor } from "./toml-editor.ts"
 
@@ -16,6 +18,9 @@ export function withoutNode(text: string, config: ClusterConfig, node: NodeConfi
     if (names.length === 1) file = file.remove(device)
     else file = withoutPlug(file.remove([...device, "nodes", names.indexOf(node.name)]), name, node.name)
   }
+  for (const service of config.services)
+    if (mirrorOf(service)?.source === node.name)
+      file = file.remove([...pathOf(file, "service", service.name), "resource", 0, "source"])
   const rest = config.nodes.filter(({ id, site }) => site === node.site && id !== node.id)
   const { tieBreaker } = config.sites.find(({ name }) => name === node.site) ?? {}
   const breaker = rest.find(({ id }) => id === tieBreaker) ?? heir

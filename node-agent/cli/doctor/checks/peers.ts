@@ -1,6 +1,7 @@
 /** Checks that the ring's datagrams reach the peers. Only real packets can make one of them pass. */
 
 import { datagramBytesMax } from "../../../../protocol/frames/frame.ts"
+import { closedMirrorPort } from "../../../control/firewall/mirror-port.ts"
 import type { Packet } from "../../../control/firewall/rules.ts"
 import { readRuleset } from "../../../control/firewall/ruleset.ts"
 import { mtuAdvice } from "../../../status/verdict/advice/advice.ts"
@@ -107,8 +108,11 @@ async function firewallFindings(machine: Machine): Promise<readonly Finding[]> {
         : "run this check as root while the agents of this node and its peers are running"
     return [unknown(`UDP ${ports} was not measured, and the rules alone cannot prove that it is open`, fix)]
   })
+  const mirrors = (node?.config.services ?? [])
+    .flatMap((service) => (node ? closedMirrorPort(node.config, node.self, service, { blocksOf }) : []))
+    .map(({ text, command }) => warn(text, `${command}; check that the saved rules have it too`))
   const distinct = [...new Map(findings.map((each) => [`${each.found} ${each.fix}`, each])).values()]
-  return faultsOr(distinct, `every peer answers on every link (UDP ${ports})`)
+  return faultsOr([...distinct, ...mirrors], `every peer answers on every link (UDP ${ports})`)
 }
 
 async function datagramOver(machine: Machine, { own, other }: Path): Promise<Packet> {

@@ -2,6 +2,7 @@
  * Hands units and databases over to the cluster. If their first start fails, the service is removed again,
  * and each node starts what it ran before (SPEC SU12).
  */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ClusterConfig, ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { defaultPaths } from "../../../../protocol/default-paths.ts"
@@ -9,6 +10,7 @@ import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
 import { pollUntil } from "../../../host/kernel/waiting/poll.ts"
 import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
 import { expectedFailure, failure, print } from "../../../host/output.ts"
+import { mirrorsIn } from "../../../resources/directory/mirror-of.ts"
 import { EarlierUnits, type UnitAnswer, type UnitQuestion } from "../../../resources/systemd/earlier-units.ts"
 import { unitNames } from "../../../resources/systemd/group.ts"
 import type { StatusAnswer } from "../../../status/report/answer.ts"
@@ -18,6 +20,11 @@ import { copiesOf } from "../../config/preview/copies.ts"
 import { withoutService, withVersion } from "../../config/text/cluster-text.ts"
 import { askNode } from "../../questions.ts"
 import { awaitStart, NotStarted } from "../first-start.ts"
+import { Instances } from "../instances.ts"
+import { mirrorAsker } from "../mirror/ask.ts"
+import { uncoverOn } from "../mirror/leftovers.ts"
+import type { Mirror } from "../mirror/plan.ts"
+import { endSet } from "../release.ts"
 import { currentFile } from "../services.ts"
 import { EarlierDatabase } from "./earlier-database.ts"
 
@@ -29,6 +36,7 @@ export interface Addition {
   /** The file without and with the service. */
   readonly before: string
   readonly after: string
+  readonly originals?: Mirror["originals"] | undefined
   readonly isForced: boolean
   readonly runtimeDirectory: string
 }
@@ -65,7 +73,7 @@ export class Adoption {
   /** Call right before the change. Throws if the agents would stop the units, and start them nowhere. */
   async prepare(): Promise<void> {
     const { name, next, isForced } = this.#addition
-    for (const { name: node } of next.nodes)
+    for (const node of this.#nodes)
       for (const unit of unitNames(this.#resources)) {
         const answer = await this.#ask(node, "note", unit)
         if (answer.kind === "error") this.#earlier.push({ node, unit, error: answer.error })
@@ -73,7 +81,7 @@ export class Adoption {
       }
     for (const { name: node } of next.nodes) await this.#database?.note(node)
     if (isForced || this.earlierNodes.length === 0) return
-    const reasons = await Promise.all(next.nodes.map((node) => this.#whyNotOn(node.name)))
+    const reasons = await Promise.all(this.#nodes.map((node) => this.#whyNotOn(node)))
     if (!reasons.includes(undefined))
       throw failure(`${name} was not added, because no node would start it: ${reasons.join("; ")}`)
   }
@@ -100,6 +108,12 @@ export class Adoption {
         [`${name} was not added, because its first start failed (${cause.state})`, ...lines].join("\n"),
       )
     }
+  }
+
+  get #nodes(): readonly string[] {
+    const { name, next } = this.#addition
+    const service = next.services.find((each) => each.name === name)
+    return next.nodes.filter(({ id }) => service?.nodes.includes(id)).map((node) => node.name)
   }
 
   /** In ms: what a stop and a start may take. */
@@ -149,6 +163,7 @@ export class Adoption {
         `${message}\nIt could not be removed: ${expectedFailure(cause).message}\nRun ${commands}${starts.join("")}`,
       )
     })
+    const mirror = await this.#restoreOriginals()
     const database: string[] = []
     const earlier = this.#database
     if (earlier !== undefined)
@@ -171,13 +186,48 @@ export class Adoption {
       }
       return lines
     })
-    return [...database, ...(await waitingFor("the units to start again", () => Promise.all(byNode))).flat()]
+    return [
+      ...mirror,
+      ...database,
+      ...(await waitingFor("the units to start again", () => Promise.all(byNode))).flat(),
+    ]
+  }
+
+  /** The images stay, because the program may have written to them before it failed. */
+  async #restoreOriginals(): Promise<readonly string[]> {
+    const [mirror] = mirrorsIn(this.#resources)
+    if (mirror === undefined) return []
+    const { runtimeDirectory, originals = [] } = this.#addition
+    const ask = mirrorAsker(runtimeDirectory)
+    const lines: string[] = []
+    for (const node of this.#nodes) {
+      const isReleased = await this.#awaitRelease(node)
+      for (const path of mirror.paths) {
+        // Beside a directory that was empty, only an earlier service can have left an original.
+        const restoresOriginal = originals.some(
+          (original) => original.node === node && original.path === path,
+        )
+        const answer = isReleased
+          ? await uncoverOn(node, { path, restoresOriginal }, ask)
+          : err("the agent has not released it")
+        lines.push(
+          answer.kind === "ok"
+            ? `${path} on ${node} is as before`
+            : `NOT RESTORED: ${path} on ${node} (${answer.error}). See docs/how-to/set-up/mirrored-directories.md#remove-the-service`,
+        )
+      }
+    }
+    return [
+      ...lines,
+      `the images are no longer used. To free their space, on both nodes: rm -r ${mirror.images}`,
+    ]
   }
 
   /** The earlier file also takes back a new watchdog and longer timings, but would undo another's change. */
   async #remove(): Promise<void> {
     const { name, next, added, before, after, runtimeDirectory } = this.#addition
     await this.#database?.release(() => copiesOf(name, { next, text: after }, runtimeDirectory))
+    if (mirrorsIn(this.#resources).length > 0) await endSet(new Instances(name, runtimeDirectory))
     const { text: current, active } = await currentFile(runtimeDirectory)
     const version = active.version + 1
     const apply = (text: string): Promise<number> =>
@@ -231,15 +281,22 @@ export class Adoption {
 
   async #ask(node: string, verb: UnitQuestion["verb"], unit: string): Promise<Result<UnitAnswer, string>> {
     const { runtimeDirectory, next } = this.#addition
-    const question = { kind: "unit", verb, unit } as const
-    const peer = (await fetchStatus(runtimeDirectory)).status.peers.find(({ name }) => name === node)
-    if (peer !== undefined) return askNode<UnitAnswer>(runtimeDirectory, peer, question)
     const others = next.services
       .flatMap(({ resources }) => resources)
       .filter((each) => !this.#resources.includes(each))
-    return waitingFor(`systemd to show ${unit}`, () => this.#here.answer(question, others)).then(
-      ok,
-      (cause) => err(reasonOf(cause)),
-    )
+    const question = { kind: "unit", verb, unit } as const
+    return askAboutUnit(runtimeDirectory, node, question, () => this.#here.answer(question, others))
   }
+}
+
+/** `here` answers for the machine on which the command runs. */
+export async function askAboutUnit(
+  runtimeDirectory: string,
+  node: string,
+  question: UnitQuestion,
+  here = (): Promise<UnitAnswer> => new EarlierUnits().answer(question, []),
+): Promise<Result<UnitAnswer, string>> {
+  const peer = (await fetchStatus(runtimeDirectory)).status.peers.find(({ name }) => name === node)
+  if (peer !== undefined) return askNode<UnitAnswer>(runtimeDirectory, peer, question)
+  return waitingFor(`systemd to show ${question.unit}`, here).then(ok, (cause) => err(reasonOf(cause)))
 }

@@ -3,6 +3,7 @@ import { nodeId, serviceName } from "../../../../protocol/units.ts"
 import { exitStatus, expectedFailure, failure, print, usageFailure } from "../../../host/output.ts"
 import { outermost } from "../../../resources/systemd/data/paths.ts"
 import { dataLines } from "../../../status/verdict/services/local-data.ts"
+import { dataOptions } from "../../../status/verdict/words.ts"
 import { commandAgent, fetchStatus } from "../../agent-client.ts"
 import { noteChange } from "../../command-line/outcome.ts"
 import { noteConfiguration } from "../../config/apply.ts"
@@ -19,15 +20,17 @@ export function dataIn(findings: readonly NodeFindings[]): readonly string[] {
   return outermost(found.flatMap(({ localData = [] }) => localData))
 }
 
-/** Throws if the operator wants neither. */
+/** Throws if the operator wants none of the choices. */
 export async function askAboutData(
   name: string,
   paths: readonly string[],
-  mayRunEverywhere: boolean,
-): Promise<"every-node" | "accepted"> {
+  { mayRunEverywhere, mayMirror }: { readonly mayRunEverywhere: boolean; readonly mayMirror: boolean },
+): Promise<"mirror" | "every-node" | "accepted"> {
   print(
     `${name} keeps data in ${paths.join(", ")}. The cluster does not copy it: after a failover, clients see the other node's data.`,
   )
+  if (mayMirror && (await askYesOrNo(`Mirror it, so that it follows the service (${dataOptions(paths)})?`)))
+    return "mirror"
   if (
     mayRunEverywhere &&
     (await askYesOrNo("Does the program replicate it by itself, so that it must run on every node?"))
@@ -35,7 +38,7 @@ export async function askAboutData(
     return "every-node"
   if (await askYesOrNo("Accept that this data stays behind?")) return "accepted"
   throw failure(
-    `${name} was not added. To make its data fail over, see docs/how-to/set-up/add-service.md#local-data`,
+    `${name} was not added. To make its data fail over, add ${dataOptions(paths)}, or see docs/how-to/set-up/add-service.md#local-data`,
   )
 }
 
@@ -104,12 +107,17 @@ const databaseUnit =
   /^(postgres(ql)?|patroni|mysqld?|mariadb|mongod(b)?|(redis|valkey)(-server)?|mssql-server)(-?[\d.]+|@.*)?(\.service)?$/
 
 /** Each node would have a database of its own, and a failover would switch clients between them. */
-export function refuseDatabases(name: string, units: readonly string[]): void {
+export async function refuseDatabases(
+  name: string,
+  units: readonly string[],
+  findData: () => Promise<readonly string[]>,
+): Promise<void> {
   const unit = units.find((each) => databaseUnit.test(each))
   if (unit === undefined) return
   throw failure(
     `${name} was not added, because ${unit} is a database, and nothing would replicate it: after a failover, clients would see other data.\n` +
-      `For PostgreSQL, use quorumbeat service add ${name} --ip ADDRESS --postgresql DIR. For other databases, see docs/how-to/set-up/redis-drbd.md.\n` +
+      `To mirror its data between two nodes, add ${dataOptions(await findData())}.\n` +
+      `For PostgreSQL, use quorumbeat service add ${name} --ip ADDRESS --postgresql DIR. For Redis, see docs/how-to/set-up/redis-drbd.md.\n` +
       "If it replicates by itself and each copy accepts writes, add --every-node, which keeps it running on all nodes.\n" +
       "If its data does not matter, add --accept-local-data, which stops it on all nodes but one.",
   )

@@ -1,5 +1,6 @@
 /** The options of `quorumbeat service add`. */
 
+import { imageSizes } from "../../../resources/directory/description.ts"
 import { agentOption } from "../../agent-client.ts"
 import type { Options, Values } from "../../command-line/description.ts"
 import { confirmation } from "../action.ts"
@@ -18,11 +19,26 @@ export const options = {
     multiple: true,
     about: "systemd unit, started after the addresses. Can be repeated",
   },
+  data: {
+    value: "DIR",
+    multiple: true,
+    about: "directory that is mirrored between two nodes, so that it follows the service. Can be repeated",
+  },
+  "data-from": {
+    value: "NODE",
+    about: "with --data: the node whose files count, if both have some. Asked on a terminal",
+  },
+  "size-mb": {
+    value: "MB",
+    range: [imageSizes.min, imageSizes.max],
+    about: "with --data: size of the mirror's image (default: twice the data, and at least 1024)",
+  },
+  nodes: { value: "NODE,NODE", about: "with --data: the two nodes of the mirror, if the cluster has more" },
   "shared-data": {
     value: ["yes", "no"],
     about:
       "whether the unit writes to anything that another node also uses, such as a shared disk, NFS or a " +
-      "remote database. Asked on a terminal",
+      "remote database. Mirrored directories do not count. Asked on a terminal",
   },
   "every-node": {
     about: "run the units on every node, and give the address to one on which they run, as with keepalived",

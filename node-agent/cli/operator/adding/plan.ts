@@ -10,6 +10,7 @@ import { resolveAlias } from "../../../resources/systemd/systemctl.ts"
 import type { NodeFindings } from "../../config/preview/preflight.ts"
 import type { NewService } from "../../config/text/service-text.ts"
 import { TomlEditor } from "../../config/text/toml-editor.ts"
+import type { Mirror } from "../mirror/plan.ts"
 import { addressResources } from "../services.ts"
 import { cloneNameOf, cloneOf } from "./every-node.ts"
 import type { AddOptions } from "./options.ts"
@@ -20,6 +21,8 @@ export interface Plan {
   readonly service: ServiceConfig
   /** Has the units, with `--every-node`. */
   readonly clone: CloneConfig | undefined
+  /** With `--data`. */
+  readonly mirror?: Mirror | undefined
 }
 
 export function readPlan(text: string, name: string): Plan {
@@ -35,6 +38,7 @@ const optionOfKey: Readonly<Record<string, string>> = {
   device: "--device",
   unit: "--unit",
   data: "--postgresql",
+  paths: "--data",
 }
 
 /** The operator has typed options, and has not seen the file. */
@@ -68,6 +72,10 @@ export function partsOf(
     throw usageFailure(
       "--every-node runs the units on all nodes at once, without fencing, so it excludes --shared-data yes, mounts and --postgresql",
     )
+  if (asked.data.length > 0 && (unit.length === 0 || asked["every-node"] || postgresql !== undefined))
+    throw usageFailure("--data needs --unit, and excludes --every-node and --postgresql")
+  for (const option of ["data-from", "size-mb", "nodes"] as const)
+    if (asked.data.length === 0 && asked[option] !== undefined) throw usageFailure(`--${option} needs --data`)
   if (postgresql === undefined && asked.create) throw usageFailure("--create needs --postgresql")
   if (ip.length === 0 && device !== undefined) throw usageFailure("--device needs --ip")
   if (ip.length === 0 && postgresql !== undefined)

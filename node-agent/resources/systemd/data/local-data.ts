@@ -2,9 +2,11 @@
  * Finds the data that a unit keeps on this node's own disks, and that a failover leaves behind (SPEC SU11).
  * Changes nothing. A unit that is running reveals more than one that is stopped.
  */
+
 import { readFile, realpath, stat } from "node:fs/promises"
 import type { ClusterConfig, ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
+import { mirrorsIn } from "../../directory/mirror-of.ts"
 import { kindOf } from "../../kinds.ts"
 import { controlGroups, processesOf } from "../control-group.ts"
 import { readGroup, unitNames, unitsOf } from "../group.ts"
@@ -65,6 +67,7 @@ function managedPaths(resources: readonly ResourceConfig[], units: readonly Unit
   }
   return [
     ...pathsIn(resources.filter((resource) => kindOf(resource).storage(resource) !== "none")),
+    ...mirrorsIn(resources).flatMap(({ paths }) => paths),
     ...[...unitNames(resources), ...units.map(({ Id }) => Id)]
       .filter((id) => /\.(auto)?mount$/.test(id))
       .map(mountPointOf),

@@ -1,6 +1,8 @@
 /** Problems of a node's set-up: the files of its next start, its local data, and its direct receivers. */
+
 import { command, remedy } from "../../../../protocol/remedy.ts"
 import type { FileFault, LocalData } from "../../report/answer.ts"
+import { dataOptions } from "../words.ts"
 import { type Detailed, entry, noIncident, type OfNode, pages } from "./entry.ts"
 import { theService, thisNode } from "./targets.ts"
 
@@ -44,7 +46,7 @@ export const setupProblems = {
     fix: ({ service, paths }) =>
       paths.length === 0
         ? "Correct that cause, or list the data in local_data of the service."
-        : remedy`Put it on shared or replicated storage, or accept that: ${command(`quorumbeat service add ${service} --accept-local-data`)}`,
+        : remedy`To mirror it, remove the service and add it again with ${dataOptions(paths)}. Or accept that: ${command(`quorumbeat service add ${service} --accept-local-data`)}`,
     paging: noIncident("because it does not degrade the status", theService),
   }),
   "receivers-differ": entry<OfNode & Detailed & { peer: string }>({
