@@ -50,14 +50,8 @@ function unpackSystem(system: System, folder: string): void {
   const work = join(folder, "work")
   const apt = privateApt(system, join(work, "apt"))
   const [root, kernel] = [join(work, "root"), join(work, "kernel")]
-  const needed = (names: readonly string[]): readonly string[] =>
-    [...apt(work, "install", "--simulate", ...names).matchAll(/^Inst (\S+) \((\S+)/gm)].map(
-      ([, name, version]) => `${name}=${version}`,
-    )
-  const [image = "", release = system.suite] = system.kernel.split("/")
-  const kernelParts = needed(["-t", release, image]).filter((each) => each.startsWith("linux-"))
-  unpack(apt, needed(tools), root)
-  unpack(apt, kernelParts, kernel)
+  unpack(apt, needed(apt, tools), root)
+  unpack(apt, kernelParts(apt, system), kernel)
   const [version = ""] = readdirSync(join(kernel, "lib/modules"))
   const files = execFileSync("find", ["-type", "f"], { cwd: kernel, encoding: "utf8" }).split("\n")
   const kept = files.filter((path) => modules.test(path) || /\/modules\.(builtin|order)/.test(path))
@@ -71,6 +65,24 @@ function unpackSystem(system: System, folder: string): void {
 }
 
 type Apt = (directory: string, ...words: readonly string[]) => string
+
+/** Unpacks only the kernel of a system, with all of its modules, into `root`. */
+export function unpackKernel(system: System, root: string): void {
+  const apt = privateApt(system, `${root}.apt`)
+  unpack(apt, kernelParts(apt, system), root)
+  rmSync(`${root}.apt`, { recursive: true })
+}
+
+function kernelParts(apt: Apt, { kernel, suite }: System): readonly string[] {
+  const [image = "", release = suite] = kernel.split("/")
+  return needed(apt, ["-t", release, image]).filter((each) => each.startsWith("linux-"))
+}
+
+function needed(apt: Apt, names: readonly string[]): readonly string[] {
+  return [...apt(cache, "install", "--simulate", ...names).matchAll(/^Inst (\S+) \((\S+)/gm)].map(
+    ([, name, version]) => `${name}=${version}`,
+  )
+}
 
 /** An apt-get with its own sources and state, for which no package is installed. */
 function privateApt({ suite, architecture, kernel }: System, state: string): Apt {
@@ -97,7 +109,7 @@ function privateApt({ suite, architecture, kernel }: System, state: string): Apt
   return apt
 }
 
-function mirror(): string {
+export function mirror(): string {
   const query = ["indextargets", "--format", "$(REPO_URI)", "Label: Debian"]
   const [configured] = execFileSync("apt-get", query, { encoding: "utf8" }).split("\n")
   const found = process.env.DEBIAN_MIRROR || configured
