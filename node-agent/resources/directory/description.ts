@@ -65,8 +65,8 @@ export const directory = describeKind({
   mayBeCloned: false,
   providesFiles: true,
   needsFiles: true,
-  // A check spawns no process.
-  monitorInterval: millis(1_000),
+  // A check spawns no process, and a failed disk brings it forward.
+  monitorInterval: millis(3_000),
   checkTime: ({ monitorTimeout }) => monitorTimeout,
   replicas: {
     isRequired: true,

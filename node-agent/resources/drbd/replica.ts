@@ -41,6 +41,8 @@ export interface Kernel {
 export const realKernel: Kernel = { volumes: () => readVolumes(), killUsers }
 
 export abstract class DrbdReplica implements ReplicaResource {
+  /** DRBD itself takes longer to notice that its peer is gone. */
+  readonly progressInterval = 500
   protected readonly context: DriverContext
   protected readonly tools: Tools
   protected readonly drbd: Drbd
