@@ -74,8 +74,8 @@ export class Image {
 
   /** Throws unless the disk beneath has room for this many MB more. */
   async needRoom(size: number): Promise<void> {
-    const { bfree, bsize } = await statfs(nearestExisting(this.#images))
-    const free = Math.floor((bfree * bsize) / megabyte)
+    const { bavail, bsize } = await statfs(nearestExisting(this.#images))
+    const free = Math.floor((bavail * bsize) / megabyte)
     if (free < size + roomLeft)
       throw new Error(
         `the image needs ${Math.ceil(size + roomLeft)} MB in ${this.#images}, but ${free} MB are free`,
@@ -85,7 +85,8 @@ export class Image {
   /** Makes an image with an empty file system. It gets its name last, so an interruption leaves none. */
   async create(size: number, drbd: Drbd, signal: AbortSignal): Promise<void> {
     const [unfinished, contents] = [`${this.#data}.new`, join(this.#images, "contents.new")]
-    await mkdir(this.#images, { recursive: true, mode: 0o700 })
+    // A takeover must work on a full disk, so the mount point is made now.
+    await mkdir(mountPoint(this.#images), { recursive: true, mode: 0o700 })
     for (const path of [unfinished, contents, this.#meta]) await rm(path, { recursive: true, force: true })
     await this.needRoom(size + metadataSize)
     await mkdir(contents)

@@ -15,7 +15,7 @@ import { Records, storeLine } from "../drbd/records.ts"
 import { DrbdReplica, noData, realKernel } from "../drbd/replica.ts"
 import type { DiskState } from "../drbd/state.ts"
 import { deviceNumber, hasKernelServer } from "../drbd/users.ts"
-import type { Operations, Peer, Reinit } from "../replica.ts"
+import type { Operations, Peer, Reinit, RoleFinding } from "../replica.ts"
 import type { DirectoryResource } from "./description.ts"
 import { dataImage, Image, limitDirtyPages, metadataSize, sizeOfDevice, storageProblem } from "./image.ts"
 import { Mounts } from "./mounts.ts"
@@ -47,6 +47,8 @@ export class Mirror extends DrbdReplica {
   #choresAt = Number.NEGATIVE_INFINITY
   /** Programs have written since the room was last measured. */
   #isRoomDue = true
+  /** DRBD's primary only reads the data out for a release, and serves nobody. */
+  #isReleasing = false
 
   constructor(config: DirectoryResource, context: DriverContext, kernel = realKernel) {
     super(config, context, new Records(join(config.images, "record.")), kernel)
@@ -68,6 +70,10 @@ export class Mirror extends DrbdReplica {
   configure(config: ResourceConfig): void {
     this.#config = config as DirectoryResource
     this.#choresAt = Number.NEGATIVE_INFINITY
+  }
+
+  override async monitor(): Promise<RoleFinding> {
+    return this.#isReleasing ? { kind: "replica" } : await super.monitor()
   }
 
   async details(): Promise<InstanceDetails> {
@@ -268,13 +274,16 @@ export class Mirror extends DrbdReplica {
     await this.start(signal)
     if (!(await this.#isNew()))
       await this.changing(async () => {
+        this.#isReleasing = true
         try {
           await this.#promoteCopy(undefined, signal)
           await this.#mounts.mount(signal)
           for (const path of paths)
             if (await giveBack(this.#mounts.root, path, this.tools, signal)) returned.push(path)
         } finally {
-          await this.tearDown()
+          await this.tearDown().finally(() => {
+            this.#isReleasing = false
+          })
         }
       })
     await this.stop(signal)

@@ -11,6 +11,7 @@ import type { NodeConfig, ResourceConfig } from "../../../protocol/configuration
 import { reasonOf } from "../../../protocol/result.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import type { InstanceNote, Position } from "../../core/step/replica.ts"
+import { pollUntil } from "../../host/kernel/waiting/poll.ts"
 import type { DriverContext, Right } from "../context.ts"
 import { Notes } from "../notes.ts"
 import type { Peer, Progress, ReplicaResource, RoleFinding } from "../replica.ts"
@@ -241,7 +242,9 @@ export abstract class DrbdReplica implements ReplicaResource {
     const state = stateOf(this.#kernel.volumes().filter(({ minor }) => minors.includes(minor)))
     // A primary without a usable peer cannot go on without its disk, so that disk has missed nothing.
     const wasAlone = state.isPrimary && this.#awaited?.length === 0 && !state.isMirrored
-    if (state.hasLostDisk && !this.#isGivenUp && !wasAlone)
+    // An ordinary stop also detaches the disk, once it is neither connected nor the primary.
+    const isInUse = state.isPrimary || !state.isStandAlone
+    if (state.hasLostDisk && isInUse && !this.#isGivenUp && !wasAlone)
       void this.records.set("stale", staleness.failed).catch((cause) => this.#complain(cause))
     return state
   }
@@ -273,7 +276,9 @@ export abstract class DrbdReplica implements ReplicaResource {
     this.#isChanging = true
     this.#isFollowing = false
     try {
-      await Promise.allSettled([this.#mending, this.#tending])
+      const isBusy = (): boolean => this.#mending !== undefined || this.#tending !== undefined
+      if (await pollUntil(isBusy, (busy) => !busy, this.#config.stopTimeout, pollInterval))
+        throw new Error("an earlier request to the disk has not completed")
       await step()
     } finally {
       this.#isChanging = false

@@ -278,6 +278,13 @@ test("[DR7] the disk of a primary that had no peer has missed nothing", async ()
   expect(await machine.disk.position()).toEqual({ epoch, offset: 1 })
 })
 
+test("[DR7] the detach of an ordinary stop is no failure", async () => {
+  const machine = await started(alone.replace("Consistent", "Failed"))
+  await machine.disk.stop(signal)
+  await machine.reboot()
+  expect(await machine.disk.position()).toEqual({ epoch, offset: 1 })
+})
+
 test("[DR7] a disk that went on alone is ahead of one that did not", async () => {
   const machine = new Machine(alone)
   machine.generations = "BA00"
