@@ -94,7 +94,7 @@ and says where the service runs. A move to another site takes the ticket and its
       about: `Continues with the data of NODE, although it lacks acknowledged writes: after the loss of all in-sync replicas, or
 after a point-in-time restore. First shows where each copy ends. A node without usable data is refused.`,
       words: ["SERVICE", "NODE"],
-      options: { create: { about: "NODE has no data: start with an empty database" } },
+      options: { create: { about: "for PostgreSQL, if NODE has no data: start with an empty database" } },
       risk: ([name, target]) => `acknowledged writes to ${name} that ${target} does not have will be lost`,
       async command([name, target], fetch, { create, "runtime-dir": directory }) {
         const status = await fetch()
@@ -117,7 +117,7 @@ sync before the next. A PostgreSQL primary restarts in place. Any other primary 
       run: ([name, only], directory) => restartInstances(new Instances(name, directory), only),
     }),
     reinit: action({
-      summary: "replace the PostgreSQL replica on NODE with a new copy of the primary",
+      summary: "replace the PostgreSQL replica or the mirror on NODE with a new copy of the primary",
       changes: true,
       words: ["SERVICE", "NODE"],
       options: {
@@ -136,7 +136,8 @@ sync before the next. A PostgreSQL primary restarts in place. Any other primary 
     remove: agentAction({
       summary: "stop the service, then remove it from the configuration of the running cluster",
       about: `Stops the service, then removes it from the configuration of the running cluster. Its data stays. The primary of a
-PostgreSQL service becomes an ordinary writable server, and its replicas remain standbys.`,
+PostgreSQL service becomes an ordinary writable server, and its replicas remain standbys. A mirrored directory
+becomes a plain one, with the data on the node that ran the service last.`,
       words: ["SERVICE"],
       risk: ([name]) => `service ${name} will be stopped and deleted from the configuration`,
       run: removeService,

@@ -262,7 +262,7 @@ describe("the wait for the second copy", () => {
     awaitSync(
       { name: "shop", port: 7_789 },
       async () => ({ replicas: [primary, look() ?? standby({ in_sync: true })], maintenance: false }),
-      { poll: 1, line: 0, stall },
+      { poll: 1, line: 0, away: 20, stall },
     )
 
   it("shows the progress until both nodes are in sync", async () => {
@@ -270,6 +270,13 @@ describe("the wait for the second copy", () => {
     const states = [noting("resync", "10 %"), noting("resync", "10 %"), noting("resync", "80 %")]
     await wait(() => states.shift())
     expect(output().match(/\d+ %|in sync on a1 and a2/g)).toEqual(["10 %", "80 %", "in sync on a1 and a2"])
+  })
+
+  it("outlasts a copy that reports no progress, and a node that is away for a moment", async () => {
+    const output = printed()
+    const states = [standby({ role: "away" }), ...Array(30).fill(noting("resync", "10 %"))]
+    await wait(() => states.shift(), 0)
+    expect(output()).toContain("in sync on a1 and a2")
   })
 
   it("fails if the other node is offline, or only the room changes", async () => {
@@ -292,6 +299,14 @@ it("a removal restores no original, and names what each node has", async () => {
     expect.stringMatching(/^a2: delete/),
     { warning: expect.stringContaining(`Run on a3: chattr -i ${path}`) },
     expect.stringMatching(/^a3: delete/),
+  ])
+})
+
+it("a removal that has copied nothing back does not offer the images for deletion", async () => {
+  const ask = asker(() => ({ hasFiles: false }))
+  expect(await leftoverLines(["a1"], { paths: [path], images: "/images" }, undefined, ask)).toEqual([
+    `a1: ${path} is empty`,
+    { warning: expect.stringContaining("its data is in /images") },
   ])
 })
 

@@ -61,7 +61,7 @@ it("finds the original that was set aside last", async () => {
   expect(remainsOf(`${top}/data`)).toEqual({ hasFiles: true, original: originals[1] })
 })
 
-it("unlocks no directory of an active service, and writes marks only into a mounted mirror", async () => {
+it("[SU12] unlocks no directory of an active service, and writes marks only into a mounted mirror", async () => {
   const top = directory()
   const managed = [{ kind: "directory", paths: [`${top}/data`], images: top } as unknown as ResourceConfig]
   const answers = new MirrorAnswers()

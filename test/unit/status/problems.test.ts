@@ -1,8 +1,11 @@
 /** The catalogue of problems. `RECORD=1` writes its table into docs/reference/status.md. */
+
 import { expect, it } from "vitest"
+import { replicasTable } from "../../../node-agent/cli/status/screen.ts"
 import { writesMissing } from "../../../node-agent/core/step/replica.ts"
 import type { StatusAnswer } from "../../../node-agent/status/report/answer.ts"
 import { statusOf } from "../../../node-agent/status/report/status.ts"
+import { faultsIn } from "../../../node-agent/status/verdict/faults.ts"
 import {
   type ClusterFinding,
   type DataOf,
@@ -165,6 +168,29 @@ it.each(["node-absent", "pointer-wrong", "replica-note", "quorum-forced"])(
     expect(incidentsOf(findingOf(name, { node: "n3" }))).toMatch(/^- /)
   },
 )
+
+it("the status shows a mirror's room and resync, and pages when the image fills", () => {
+  const resync = { topic: "resync", effect: "info", text: "35 % done" }
+  const withRoom = (effect: string) => {
+    const replicas = [
+      {
+        node: "n1",
+        role: "primary",
+        in_sync: true,
+        notes: [{ topic: "room", effect, text: "90 MB are free" }],
+      },
+      { node: "n2", role: "waiting", in_sync: false, notes: [resync] },
+    ]
+    return { ...status, services: [{ ...status.services[0], name: "web", replicas }] } as typeof status
+  }
+  const paged = (within: typeof status) =>
+    faultsIn({ status: within, host: { sockets: [], gate: {} } } as unknown as StatusAnswer)
+      .filter(({ finding }) => finding.code === "replica-note")
+      .flatMap((problem) => bySubject(problem, within).flatMap(({ kind }) => kind ?? []))
+  expect(replicasTable(withRoom("info")).join("\n")).toMatch(/in sync.*90 MB are free\n.*n2.*35 % done/)
+  expect(paged(withRoom("info"))).toEqual([])
+  expect(paged(withRoom("fault"))).toEqual(["replica-fault"])
+})
 
 it("maintenance excuses what is found in a service, except split brain", () => {
   const during = (name: string) => incidentsOf(findingOf(name), { ...status, maintenance: true })

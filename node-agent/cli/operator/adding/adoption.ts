@@ -89,10 +89,12 @@ export class Adoption {
   /** Resolves when the service runs, or has to wait for the end of maintenance. */
   async complete(): Promise<void> {
     const { name, runtimeDirectory, isForced } = this.#addition
+    // The nodes make their images before the service counts as starting.
+    const preparedBy = performance.now() + (mirrorsIn(this.#resources)[0]?.startTimeout ?? 0)
     try {
       await awaitStart(name, runtimeDirectory, {
         extraTime: this.#time,
-        isChanging: () => this.#isChanging(),
+        isChanging: async () => performance.now() < preparedBy || this.#isChanging(),
         runOn: (node) => this.#runOn(node),
       })
     } catch (cause) {
@@ -219,7 +221,7 @@ export class Adoption {
     }
     return [
       ...lines,
-      `the images are no longer used. To free their space, on both nodes: rm -r ${mirror.images}`,
+      `${mirror.images} stays on both nodes, with anything that the program wrote meanwhile; delete it if you do not need that`,
     ]
   }
 

@@ -4,16 +4,20 @@ import { failure, print } from "../../../host/output.ts"
 import type { ServiceEntry } from "../../../status/report/status.ts"
 import { onInterruption } from "../../interruption.ts"
 
-/** Times in ms: between two looks, between two lines of progress, and without any progress. */
+/** In ms. */
 export interface SyncTimes {
   readonly poll: number
+  /** Between two lines of progress. */
   readonly line: number
+  /** For which a node may be offline. */
+  readonly away: number
+  /** Without any news, while no copy is under way. A large copy may report no progress for longer. */
   readonly stall: number
 }
 
-const usualTimes: SyncTimes = { poll: 500, line: 5_000, stall: 300_000 }
+const usualTimes: SyncTimes = { poll: 500, line: 5_000, away: 30_000, stall: 300_000 }
 
-/** Throws if the copy makes no progress. `port` is that of the mirror. */
+/** Throws if the copy does not begin, or a node stays offline. `port` is that of the mirror. */
 export async function awaitSync(
   { name, port }: { readonly name: string; readonly port: number },
   look: () => Promise<Pick<ServiceEntry, "replicas" | "maintenance">>,
@@ -35,7 +39,9 @@ export async function awaitSync(
       const text = progressOf(replicas)
       const at = performance.now()
       if (text !== last.text) last = { text, at }
-      if (behind.some(({ role }) => role === "away") || at - last.at > times.stall)
+      const isCopying = replicas.some(({ notes = [] }) => notes.some(({ topic }) => topic === "resync"))
+      const patience = isCopying ? Number.POSITIVE_INFINITY : times.stall
+      if (at - last.at > (behind.some(({ role }) => role === "away") ? times.away : patience))
         throw failure(
           `${risk} (${text}). Check that both nodes run, and reach each other at TCP port ${port}; then repeat the command`,
         )

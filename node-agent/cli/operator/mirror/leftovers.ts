@@ -24,7 +24,7 @@ export async function uncoverOn(
   return "isHeld" in answer.value ? err(`the agent of ${node} has not released it`) : ok(answer.value)
 }
 
-/** After `service remove`. Without `released`, no node was ever the primary, so none has moved its files. */
+/** After `service remove`. Without `released`, the cluster knows of no primary. */
 export async function leftoverLines(
   nodes: readonly string[],
   { paths, images }: Pick<DirectoryResource, "paths" | "images">,
@@ -33,7 +33,7 @@ export async function leftoverLines(
 ): Promise<readonly Line[]> {
   const lines: Line[] = []
   for (const node of nodes) {
-    const left = [images]
+    const left = released === undefined ? [] : [images]
     for (const path of paths) {
       const answer = await uncoverOn(node, { path, restoresOriginal: false }, ask)
       if (answer.kind === "error") {
@@ -48,7 +48,11 @@ export async function leftoverLines(
         lines.push(`${node}: ${path} has the node's own files, which were never mirrored`)
       else lines.push(`${node}: ${path} has the data${released.covers ? "" : ", but it may lack writes"}`)
     }
-    lines.push(`${node}: delete these when you no longer need them: ${left.join(" ")}`)
+    if (left.length > 0) lines.push(`${node}: delete these when you no longer need them: ${left.join(" ")}`)
   }
+  if (released === undefined)
+    lines.push({
+      warning: `no node is known to have run the service, so nothing was copied back. If one has, its data is in ${images}`,
+    })
   return lines
 }
