@@ -48,6 +48,16 @@ function nearestExisting(path: string): string {
 /** Before Linux 6.0, a loop device with direct I/O ignores that its file is synchronous. */
 const usesDirectIo = (): boolean => Number.parseInt(release(), 10) >= 6
 
+/** `diverged`: it may have acknowledged writes that the primary lacks. `replaced`: an operator gave it up. */
+export type SetAside = "diverged" | "replaced"
+
+const readme = `This node's earlier copy of a mirrored directory. It may have writes that the primary lacks. To read it:
+
+    mount -o loop data.img /mnt && ls /mnt/paths
+
+Unmount it, and delete this directory when you no longer need it.
+`
+
 export class Image {
   readonly #images: string
   readonly #minor: number
@@ -141,13 +151,12 @@ export class Image {
       if (sizeOfDevice(basename(loop)) < size) await this.#tools.change(["losetup", "--set-capacity", loop])
   }
 
-  /** Moves the detached files into a new directory beside them, and returns that. */
-  async setAside(): Promise<string> {
-    const directory = join(
-      this.#images,
-      `diverged-${new Date(wallNow()).toISOString().replace(/\D/g, "").slice(0, 14)}`,
-    )
+  /** Moves the detached image into a new directory beside it, and returns that. */
+  async setAside(why: SetAside): Promise<string> {
+    const date = new Date(wallNow()).toISOString().replace(/\D/g, "").slice(0, 14)
+    const directory = join(this.#images, `${why}-${date}`)
     await mkdir(directory)
+    await writeFile(join(directory, "README"), readme)
     // Without this file the node has no image, and makes a new one with new metadata.
     await rename(this.#data, dataImage(directory))
     await syncDirectory(dataImage(directory))
@@ -155,10 +164,13 @@ export class Image {
     return directory
   }
 
-  /** The newest directory that `setAside` has made. */
-  get diverged(): string | undefined {
-    const name = listOptional(this.#images).filter((each) => each.startsWith("diverged-"))
-    return name.length === 0 ? undefined : join(this.#images, name.toSorted().at(-1) ?? "")
+  /** The newest directory that `setAside` has made for this reason. */
+  lastSetAside(why: SetAside): string | undefined {
+    const names = listOptional(this.#images).filter((name) => name.startsWith(`${why}-`))
+    return names
+      .toSorted()
+      .map((name) => join(this.#images, name))
+      .at(-1)
   }
 
   async delete(): Promise<void> {

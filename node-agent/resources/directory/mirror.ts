@@ -17,7 +17,15 @@ import type { DiskState } from "../drbd/state.ts"
 import { deviceNumber, hasKernelServer } from "../drbd/users.ts"
 import type { Operations, Peer, Reinit, RoleFinding } from "../replica.ts"
 import type { DirectoryResource } from "./description.ts"
-import { dataImage, Image, limitDirtyPages, metadataSize, sizeOfDevice, storageProblem } from "./image.ts"
+import {
+  dataImage,
+  Image,
+  limitDirtyPages,
+  metadataSize,
+  type SetAside,
+  sizeOfDevice,
+  storageProblem,
+} from "./image.ts"
 import { Mounts } from "./mounts.ts"
 import { cover, giveBack, hasFiles, takeIn } from "./paths.ts"
 import {
@@ -62,7 +70,7 @@ export class Mirror extends DrbdReplica {
       checkRestart: async () => (this.look().isPrimary ? inUse() : undefined),
       restart: (right, signal) => (right === undefined ? this.start(signal) : inUse()),
       reopen: inUse,
-      reinit: (_primary, how, signal) => this.#replaceImage(how, signal),
+      reinit: (_primary, how, signal) => this.#replaceImage(how, "replaced", signal),
       release: (signal) => this.#release(signal),
     }
   }
@@ -77,8 +85,9 @@ export class Mirror extends DrbdReplica {
   }
 
   async details(): Promise<InstanceDetails> {
-    const path = this.#image.diverged
-    return path === undefined ? {} : { diverged: { path, isAcknowledged: true } }
+    const diverged = this.#image.lastSetAside("diverged")
+    const path = diverged ?? this.#image.lastSetAside("replaced")
+    return path === undefined ? {} : { diverged: { path, isAcknowledged: diverged !== undefined } }
   }
 
   /** Another resource may have the minor, and must then be left alone. */
@@ -172,7 +181,7 @@ export class Mirror extends DrbdReplica {
   /** The old image is kept, so no operator has to decide. */
   protected async replaceDiverged(_primary: Peer, signal: AbortSignal): Promise<void> {
     if (await this.#isNew()) throw new Error("DRBD does not connect; the kernel's log says why")
-    await this.#replaceImage("beside", signal)
+    await this.#replaceImage("beside", "diverged", signal)
   }
 
   protected override look(): DiskState {
@@ -255,7 +264,7 @@ export class Mirror extends DrbdReplica {
     await this.promoteDisk(right, signal)
   }
 
-  async #replaceImage(how: Reinit, signal: AbortSignal): Promise<void> {
+  async #replaceImage(how: Reinit, why: SetAside, signal: AbortSignal): Promise<void> {
     if (how === "beside")
       await this.#image.needRoom(this.#config.size + metadataSize).catch((cause) => {
         const command = `quorumbeat service reinit ${this.context.service} ${this.#self} --delete-first`
@@ -263,7 +272,8 @@ export class Mirror extends DrbdReplica {
       })
     await this.stop(signal)
     if (how === "delete-first") await this.#image.delete()
-    else if (this.#image.exists) this.context.log(`the old copy is kept in ${await this.#image.setAside()}`)
+    else if (this.#image.exists)
+      this.context.log(`the old copy is kept in ${await this.#image.setAside(why)}`)
     await this.start(signal)
   }
 
