@@ -2,6 +2,7 @@
 import { assert } from "../../protocol/assert.ts"
 import type { ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { commandDriver } from "./command/driver.ts"
+import { composeDriver } from "./compose/driver.ts"
 import { directoryDriver } from "./directory/driver.ts"
 import { dnsDriver } from "./dns/driver.ts"
 import { ipDriver } from "./ip/driver.ts"
@@ -16,6 +17,7 @@ type AnyDriver<Config> = Driver<Config> | PointerDriver<Config>
 
 export const drivers = {
   command: commandDriver,
+  compose: composeDriver,
   directory: directoryDriver,
   dns: dnsDriver,
   ip: ipDriver,

@@ -5,6 +5,7 @@
 import type { ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { type ConfigOf, type Kind, type Kinds, kindIn } from "../../protocol/configuration/kind.ts"
 import { command } from "./command/description.ts"
+import { compose } from "./compose/description.ts"
 import { directory } from "./directory/description.ts"
 import { dns } from "./dns/description.ts"
 import { ip } from "./ip/description.ts"
@@ -17,6 +18,7 @@ export const kinds = {
   command,
   ocf,
   systemd,
+  compose,
   postgresql,
   directory,
   ip,

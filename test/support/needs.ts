@@ -51,6 +51,8 @@ const withCorosync = [
   ...corosyncPages,
 ]
 
+const withCompose = ["compose", "compose-add", "driver-contract"]
+
 const withLiveDemo = ["dashboard-states", "dashboard-demo"]
 
 const withNamespaces = [
@@ -63,7 +65,7 @@ const withNamespaces = [
   "gated-port",
   "haproxy-checks",
   ...databaseUpgrades,
-  ...["old-addresses", "gate-podman", "many-addresses", "fast-profile"],
+  ...["old-addresses", "gate-podman", "compose", "compose-add", "many-addresses", "fast-profile"],
   ...["address-changes", "dashboard", "docs", "failover", "gate", "gate-forwarding", "haproxy", "hosts"],
   "chaos",
   "incidents",
@@ -340,7 +342,7 @@ export const needs: readonly Need[] = [
   },
   program("prometheus-alertmanager", "prometheus-alertmanager", ["alertmanager"]),
   program("prometheus", "prometheus", ["monitoring"]),
-  program("qemu-system-x86_64", "qemu-system-x86", ["watchdog", "recipes"]),
+  program("qemu-system-x86_64", "qemu-system-x86", ["watchdog", "recipes", ...withCompose]),
   // These two packages have no units, so installing them starts no daemon.
   program("libvirtd", "libvirt-daemon", ["recipes"]),
   program("virsh", "libvirt-clients", ["recipes"]),
@@ -350,12 +352,13 @@ export const needs: readonly Need[] = [
     what: "the network plugins of Podman",
     isThere: () => existsSync("/usr/lib/cni/bridge"),
     package: "containernetworking-plugins",
-    tests: ["recipes"],
+    tests: ["recipes", ...withCompose],
   },
   program("busybox", "busybox-static", ["gate-podman", "watchdog", "recipes"]),
-  program("podman", "podman", ["gate-podman", "recipes"]),
-  program("crun", "crun", ["gate-podman", "recipes"]),
-  program("iptables", "iptables", ["doctor", "gate-podman", "recipes"]),
+  program("podman", "podman", ["gate-podman", "recipes", ...withCompose]),
+  program("podman-compose", "podman-compose", withCompose),
+  program("crun", "crun", ["gate-podman", "recipes", ...withCompose]),
+  program("iptables", "iptables", ["doctor", "gate-podman", "recipes", ...withCompose]),
   program("cpio", "cpio", ["watchdog", "recipes"]),
   program("xz", "xz-utils", ["watchdog", "recipes"]),
   {

@@ -25,6 +25,8 @@ import { refuseDuplicates, refuseUsedAddresses } from "../config/used-addresses.
 import { uninterruptedOnceCommitted } from "../interruption.ts"
 import { hasTerminal } from "./action.ts"
 import { Adoption } from "./adding/adoption.ts"
+import { withStack } from "./adding/compose.ts"
+import { stackFor, withDigest } from "./adding/compose-nodes.ts"
 import { completeMirror, mirrorFor, wantedMirror } from "./adding/data.ts"
 import { cloneNameOf, cloneOf, describeClone, onEveryNode } from "./adding/every-node.ts"
 import {
@@ -40,7 +42,7 @@ import { fullNames, type Plan, partsOf, readPlan, withTimeouts } from "./adding/
 import { disableAtBoot, enabledUnits, mayDisable, withoutEnabled } from "./enabled-units.ts"
 import { awaitStart } from "./first-start.ts"
 import { withMirror } from "./mirror/plan.ts"
-import { addAddress, currentFile, refuseUnfinished } from "./services.ts"
+import { addAddress, applyFile, currentFile, refuseUnfinished } from "./services.ts"
 import { accept, askYesOrNo, type Risk, sharedDataQuestion, watchdogRisk } from "./watchdog-risk.ts"
 
 export const addService = action({
@@ -50,7 +52,8 @@ export const addService = action({
 another node uses, a lost node's virtual IP is blocked in its own kernel (the gate). Otherwise a watchdog resets a node
 that cannot stop them, unless every node has a fence device. Repeating the command changes nothing.
 
-With --data, a directory is mirrored between two nodes, and follows the service. The command names other data that
+With --data, a directory is mirrored between two nodes, and follows the service. --compose does the same for the
+volumes of a Compose stack. The command names other data that
 would stay behind in a failover. If the first start fails, it removes the service, and starts what ran before.
 
 \`quorumbeat service add ip ADDRESS [NAME]\` adds a virtual IP alone.`,
@@ -60,12 +63,14 @@ would stay behind in a failover. If the first start fails, it removes the servic
     "service add web --ip 10.0.0.50/24 --unit nginx",
     "service add web --ip 10.0.0.50/24 --unit nginx --shared-data no --yes",
     "service add shop --ip 10.0.0.52/24 --unit mariadb --data /var/lib/mysql",
+    "service add wiki --ip 10.0.0.54/24 --compose /srv/wiki/compose.yaml",
     "service add proxy --ip 10.0.0.51/24 --unit haproxy --every-node",
     "service add accounts --ip 10.0.0.62/24 --postgresql /var/lib/postgresql/15/main",
     "service add ip 10.0.0.50/24 web",
   ],
   run({ words: [name, address, other], values }) {
-    const hasParts = values.ip.length + values.unit.length > 0 || values.postgresql !== undefined
+    const hasParts =
+      values.ip.length + values.unit.length > 0 || (values.postgresql ?? values.compose) !== undefined
     if (hasParts && address === undefined) return add(name, values)
     if (hasParts) throw usageFailure(`unexpected \`${address}\`; see \`quorumbeat service add --help\``)
     if (values.data.length > 0) throw usageFailure("--data needs --unit")
@@ -96,14 +101,16 @@ async function add(name: string, asked: AddOptions): Promise<number> {
   )
   const inFull = { ...asked, unit: await fullNames(asked.unit, active) }
   let parts = partsOf(name, inFull, active)
-  const mirror = await mirrorFor(wantedMirror(name, asked), { active, existing }, inFull)
+  const stack = await stackFor(name, asked, { active, existing })
+  const mirror = await mirrorFor(wantedMirror(name, asked, stack), { active, existing }, inFull, stack)
   if (existing !== undefined && asked.data.length > 0 && mirror === undefined)
     throw usageFailure(
       `service ${name} already exists without a mirror: run quorumbeat service remove ${name}, and repeat this command`,
     )
   const planOf = (parts: NewService, keys: NewService["keys"] = {}): Plan => {
     const own: NewService = { ...parts, keys: { ...parts.keys, local_data: existing?.localData, ...keys } }
-    const whole = mirror === undefined ? own : withMirror(own, mirror)
+    const programs = stack === undefined ? own : withStack(own, stack)
+    const whole = mirror === undefined ? programs : withMirror(programs, mirror)
     const text = (isEverywhere ? onEveryNode(whole) : [whole]).reduce(
       (file, service) => withService(file, service, active.version + 1, active.timings.lease),
       rest,
@@ -126,9 +133,10 @@ async function add(name: string, asked: AddOptions): Promise<number> {
   const findData = async (): Promise<readonly string[]> =>
     dataIn(await preflight({ active, ...plan, also: names }, runtimeDirectory))
   if (refusesDatabases && asked["shared-data"] === "no") await refuseDatabases(name, asked.unit, findData)
-  if (asked.unit.length > 0) {
+  if (asked.unit.length > 0 || stack !== undefined) {
     // A mistyped unit is found before the question.
-    parts = withTimeouts(parts, existing ? [] : await check(plan), oldClone ?? existing)
+    if (stack === undefined)
+      parts = withTimeouts(parts, existing ? [] : await check(plan), oldClone ?? existing)
     const proof = isEverywhere ? undefined : await proofFor((keys) => planOf(parts, keys), asked, existing)
     if (refusesDatabases && proof === "gate") await refuseDatabases(name, asked.unit, findData)
     parts = { ...parts, keys: { ...parts.keys, proof } }
@@ -141,6 +149,8 @@ async function add(name: string, asked: AddOptions): Promise<number> {
     throw usageFailure(
       `service ${name} already exists with other settings: change it with quorumbeat config apply FILE, or remove it first`,
     )
+  const updated = existing && stack && withDigest(current, existing, active.version + 1, stack)
+  if (updated !== undefined) return applyFile(updated, runtimeDirectory)
   const findings = await check(plan)
   if (existing !== undefined) return repeat(existing, active, findings, asked)
   const data = dataIn(findings)
@@ -177,7 +187,7 @@ async function carryOut(
   const enabled = enabledUnits(findings)
   const added = clone === undefined ? [name] : [name, clone.name]
   const adoption =
-    asked.unit.length > 0 || asked.postgresql !== undefined
+    asked.unit.length > 0 || (asked.postgresql ?? asked.compose) !== undefined
       ? new Adoption({
           name,
           added,
@@ -282,7 +292,8 @@ async function writesSharedData(asked: AddOptions, existing: ServiceConfig | und
   if (given !== undefined) return given === "yes"
   if (existing !== undefined) return existing.proof.kind === "watchdog" || existing.proof.kind === "operator"
   const question = sharedDataQuestion(
-    asked.unit.join(" or ") + (asked.data.length > 0 ? ", apart from the mirror," : ""),
+    (asked.compose === undefined ? asked.unit.join(" or ") : "a container, apart from its volumes,") +
+      (asked.data.length > 0 ? ", apart from the mirror," : ""),
   )
   if (!hasTerminal()) throw usageFailure(`${question} Answer with --shared-data yes or --shared-data no`)
   return askYesOrNo(question)

@@ -10,6 +10,7 @@ import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import { readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
+import { StackAnswers, stackQuestion } from "../../resources/compose/questions.ts"
 import { MirrorAnswers, mirrorQuestion } from "../../resources/directory/questions.ts"
 import { EarlierServers, serverQuestion } from "../../resources/postgresql/adoption/earlier-server.ts"
 import { EarlierUnits, type UnitAnswer, unitQuestion } from "../../resources/systemd/earlier-units.ts"
@@ -24,6 +25,7 @@ const index = v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(partsMax
 export const preflightQuestions = [
   v.object({ kind: v.literal("preflight"), id: v.string(), part: index, parts: index, text: v.string() }),
   v.object({ kind: v.literal("disable-unit"), unit: v.string() }),
+  stackQuestion,
   unitQuestion,
   serverQuestion,
   mirrorQuestion,
@@ -63,6 +65,7 @@ export function questionsFor(file: string, checklist: Checklist): readonly Prefl
 export class PreflightAnswers {
   /** The newest request of each asking node. */
   readonly #requests = new Map<NodeId, { readonly id: string; readonly texts: string[] }>()
+  readonly #stacks = new StackAnswers()
   readonly #units = new EarlierUnits()
   readonly #servers = new EarlierServers()
   readonly #mirrors = new MirrorAnswers()
@@ -74,6 +77,8 @@ export class PreflightAnswers {
     self: NodeId,
   ): Promise<PreflightAnswer> {
     try {
+      if (question.kind === "stack")
+        return await this.#stacks.answer(question.request, resourcesOn(active, self))
       if (question.kind === "disable-unit") return await disableOwnUnit(question.unit, active, self)
       if (question.kind === "unit") return await this.#units.answer(question, resourcesOn(active, self))
       if (question.kind === "server") return this.#servers.answer(question, resourcesOn(active, self))

@@ -1,12 +1,13 @@
 /**
- * Keeps track of the data that the units of this site's services would leave behind (SPEC SU11). Only the
- * owner sees open files and containers, so the other nodes ask it.
+ * Keeps track of the data that the units and containers of this site's services would leave behind
+ * (SPEC SU11). Only the owner sees open files and containers, so the other nodes ask it.
  */
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { parseJson } from "../../../protocol/json.ts"
 import type { NodeId } from "../../../protocol/units.ts"
 import type { CommandResult } from "../../core/step/effects.ts"
+import { localDataOfStack, stacksIn } from "../../resources/compose/check.ts"
 import { type FoundData, localDataOf, unaccepted } from "../../resources/systemd/data/local-data.ts"
 import { outermost } from "../../resources/systemd/data/paths.ts"
 import { unitNames } from "../../resources/systemd/group.ts"
@@ -99,6 +100,7 @@ export class LocalDataWatch {
     const { resources = [] } = viewOf(config(), self).services.find(({ name }) => name === service) ?? {}
     const found: FoundData[] = []
     for (const unit of programsIn(resources)) found.push(await search(unit, config()))
+    for (const stack of stacksIn(resources)) found.push(await localDataOfStack(stack, resources))
     return { paths: found.flatMap(({ paths }) => paths), error: found.find(({ error }) => error)?.error }
   }
 
@@ -128,7 +130,7 @@ export class LocalDataWatch {
     this.#watched.clear()
     this.#searches.clear()
     for (const { name, resources } of config.services) {
-      if (programsIn(resources).length === 0) continue
+      if (programsIn(resources).length + stacksIn(resources).length === 0) continue
       const definition = JSON.stringify(resources)
       const old = before.get(name)
       const fresh = { definition, owner: undefined, pause: pauses.first, dueAt: 0, found: new Map() }

@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto"
 import type { KindName } from "../../../node-agent/resources/kinds.ts"
 import { waitFor } from "../cluster/waiting.ts"
+import { installPodman, writeStack } from "../containers/podman.ts"
 import type { Machine } from "../machines/machine.ts"
 
 export interface Entry {
@@ -78,6 +79,20 @@ export const entries: {
       keys: () => ({ unit: "daemon.service" }),
       observe: "systemctl show --value --property=MainPID daemon.service | grep -vx 0",
       prepare: startSystemd,
+    },
+  ],
+  compose: [
+    {
+      title: "compose",
+      keys: () => ({ file: "/run/stack/compose.yaml", engine: "podman", project: "stack" }),
+      observe: "pgrep --full --exact 'sleep 1001'",
+      prepare(machine) {
+        installPodman(machine, controlGroup)
+        const main = { image: "localhost/busybox", command: "sleep 1001" }
+        writeStack(machine, "/run/stack/compose.yaml", {
+          services: { main: { ...main, stop_signal: "SIGKILL" } },
+        })
+      },
     },
   ],
   postgresql: [

@@ -1,6 +1,6 @@
 /**
- * Hands units and databases over to the cluster. If their first start fails, the service is removed again,
- * and each node starts what it ran before (SPEC SU12).
+ * Hands units, Compose stacks and databases over to the cluster. If their first start fails, the service is
+ * removed again, and each node starts what it ran before (SPEC SU12).
  */
 
 import { setTimeout as sleep } from "node:timers/promises"
@@ -10,6 +10,9 @@ import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
 import { pollUntil } from "../../../host/kernel/waiting/poll.ts"
 import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
 import { expectedFailure, failure, print } from "../../../host/output.ts"
+import { stacksIn } from "../../../resources/compose/check.ts"
+import type { ComposeResource } from "../../../resources/compose/description.ts"
+import { upCommand } from "../../../resources/compose/tool.ts"
 import { mirrorsIn } from "../../../resources/directory/mirror-of.ts"
 import { EarlierUnits, type UnitAnswer, type UnitQuestion } from "../../../resources/systemd/earlier-units.ts"
 import { unitNames } from "../../../resources/systemd/group.ts"
@@ -26,6 +29,8 @@ import { uncoverOn } from "../mirror/leftovers.ts"
 import type { Mirror } from "../mirror/plan.ts"
 import { endSet } from "../release.ts"
 import { currentFile } from "../services.ts"
+import type { AskStack } from "./compose.ts"
+import { stackAsker } from "./compose-nodes.ts"
 import { EarlierDatabase } from "./earlier-database.ts"
 
 export interface Addition {
@@ -50,6 +55,7 @@ export class Adoption {
   readonly #addition: Addition
   readonly #resources: readonly ResourceConfig[]
   readonly #here = new EarlierUnits()
+  readonly #askStack: AskStack
   readonly #database: EarlierDatabase | undefined
   /** The units that ran before. With an `error`, that is not known. */
   readonly #earlier: { readonly node: string; readonly unit: string; readonly error?: string }[] = []
@@ -57,6 +63,7 @@ export class Adoption {
   constructor(addition: Addition) {
     const { services, clones = [] } = addition.next
     this.#addition = addition
+    this.#askStack = stackAsker(addition.runtimeDirectory)
     this.#resources = [...services, ...clones].flatMap(({ name, resources }) =>
       addition.added.includes(name) ? resources : [],
     )
@@ -74,7 +81,7 @@ export class Adoption {
   async prepare(): Promise<void> {
     const { name, next, isForced } = this.#addition
     for (const node of this.#nodes)
-      for (const unit of unitNames(this.#resources)) {
+      for (const unit of this.#programs) {
         const answer = await this.#ask(node, "note", unit)
         if (answer.kind === "error") this.#earlier.push({ node, unit, error: answer.error })
         else if (answer.value.state === "running") this.#earlier.push({ node, unit })
@@ -112,6 +119,15 @@ export class Adoption {
     }
   }
 
+  /** The units, and the files of Compose stacks, which are treated like units. */
+  get #programs(): readonly string[] {
+    return [...unitNames(this.#resources), ...stacksIn(this.#resources).map(({ file }) => file)]
+  }
+
+  #stackOf(program: string): ComposeResource | undefined {
+    return stacksIn(this.#resources).find(({ file }) => file === program)
+  }
+
   get #nodes(): readonly string[] {
     const { name, next } = this.#addition
     const service = next.services.find((each) => each.name === name)
@@ -136,7 +152,7 @@ export class Adoption {
   /** The agent's next monitor may be seconds away. For a node that cannot be asked, its status holds. */
   async #runOn(node: string): Promise<string | undefined> {
     let run = ""
-    for (const unit of unitNames(this.#resources)) {
+    for (const unit of this.#programs) {
       const answer = await this.#ask(node, "look", unit)
       if (answer.kind === "error") continue
       if (answer.value.state !== "running") return undefined
@@ -147,7 +163,7 @@ export class Adoption {
 
   async #isChanging(): Promise<boolean> {
     for (const { name } of this.#addition.next.nodes)
-      for (const unit of unitNames(this.#resources)) {
+      for (const unit of this.#programs) {
         const answer = await this.#ask(name, "look", unit)
         if (answer.kind === "ok" && answer.value.state === "changing") return true
       }
@@ -179,7 +195,9 @@ export class Adoption {
       const lines: string[] = []
       for (const { unit, error } of units) {
         const reason = error ?? (await this.#restore(node, unit))
-        const advice = `${error === undefined ? "Run there" : "If it ran there"}: systemctl start ${unit}`
+        const stack = this.#stackOf(unit)
+        const start = stack === undefined ? `systemctl start ${unit}` : upCommand(stack)
+        const advice = `${error === undefined ? "Run there" : "If it ran there"}: ${start}`
         lines.push(
           reason === undefined
             ? `${unit} runs on ${node} again`
@@ -271,7 +289,8 @@ export class Adoption {
     await sleep(restoredFor)
     const answer = await restore()
     if (answer.kind === "error") return answer.error
-    return answer.value.state === "running" ? undefined : `it does not start; see journalctl -u ${unit}`
+    if (answer.value.state === "running") return undefined
+    return this.#stackOf(unit) ? "it does not start" : `it does not start; see journalctl -u ${unit}`
   }
 
   async #statusOf(node: string): Promise<Result<StatusAnswer, string>> {
@@ -283,6 +302,9 @@ export class Adoption {
 
   async #ask(node: string, verb: UnitQuestion["verb"], unit: string): Promise<Result<UnitAnswer, string>> {
     const { runtimeDirectory, next } = this.#addition
+    const stack = this.#stackOf(unit)
+    if (stack !== undefined)
+      return this.#askStack(node, { verb, file: unit, engine: stack.engine, project: stack.project })
     const others = next.services
       .flatMap(({ resources }) => resources)
       .filter((each) => !this.#resources.includes(each))

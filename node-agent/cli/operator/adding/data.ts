@@ -10,12 +10,14 @@ import { mirrorAsker } from "../mirror/ask.ts"
 import { awaitSync } from "../mirror/first-sync.ts"
 import { existingMirror, type Mirror, planMirror, type WantedMirror } from "../mirror/plan.ts"
 import { askAboutUnit } from "./adoption.ts"
+import type { PlannedStack } from "./compose.ts"
 import type { AddOptions } from "./options.ts"
 
-export function wantedMirror(name: string, asked: AddOptions): WantedMirror {
+export function wantedMirror(name: string, asked: AddOptions, stack?: PlannedStack): WantedMirror {
   return {
     name,
-    paths: [...new Set(asked.data.map((path) => path.replace(/(?<=.)\/+$/, "")))],
+    isOfContainers: stack !== undefined,
+    paths: stack?.paths ?? [...new Set(asked.data.map((path) => path.replace(/(?<=.)\/+$/, "")))],
     nodes: asked.nodes?.split(","),
     source: asked["data-from"],
     size: asked["size-mb"],
@@ -27,10 +29,12 @@ export async function mirrorFor(
   wanted: WantedMirror,
   { active, existing }: { readonly active: ClusterConfig; readonly existing: ServiceConfig | undefined },
   { unit: units, yes, "runtime-dir": runtimeDirectory }: AddOptions,
+  stack?: PlannedStack,
 ): Promise<Mirror | undefined> {
   if (wanted.paths.length === 0) return undefined
   if (existing !== undefined) return existingMirror(wanted, existing, active)
   const runsOn = async (node: string): Promise<boolean | undefined> => {
+    if (stack !== undefined) return stack.runsOn.includes(node)
     const states: (string | undefined)[] = []
     for (const unit of units) {
       const answer = await askAboutUnit(runtimeDirectory, node, { kind: "unit", verb: "look", unit })

@@ -1,5 +1,6 @@
 /** The options of `quorumbeat service add`. */
 
+import { engineNames } from "../../../resources/compose/description.ts"
 import { imageSizes } from "../../../resources/directory/description.ts"
 import { agentOption } from "../../agent-client.ts"
 import type { Options, Values } from "../../command-line/description.ts"
@@ -19,6 +20,14 @@ export const options = {
     multiple: true,
     about: "systemd unit, started after the addresses. Can be repeated",
   },
+  compose: {
+    value: "FILE",
+    about: "Compose file, which is on both nodes. Its containers run on one, and their volumes are mirrored",
+  },
+  engine: {
+    value: engineNames,
+    about: "with --compose: the container engine, if both are installed and neither has the stack",
+  },
   data: {
     value: "DIR",
     multiple: true,
@@ -26,14 +35,14 @@ export const options = {
   },
   "data-from": {
     value: "NODE",
-    about: "with --data: the node whose files count, if both have some. Asked on a terminal",
+    about: "with a mirror: the node whose files count, if both have some. Asked on a terminal",
   },
   "size-mb": {
     value: "MB",
     range: [imageSizes.min, imageSizes.max],
-    about: "with --data: size of the mirror's image (default: twice the data, and at least 1024)",
+    about: "with a mirror: the size of its image (default: twice the data, and at least 1024)",
   },
-  nodes: { value: "NODE,NODE", about: "with --data: the two nodes of the mirror, if the cluster has more" },
+  nodes: { value: "NODE,NODE", about: "with a mirror: its two nodes, if the cluster has more" },
   "shared-data": {
     value: ["yes", "no"],
     about:

@@ -39,6 +39,7 @@ const optionOfKey: Readonly<Record<string, string>> = {
   unit: "--unit",
   data: "--postgresql",
   paths: "--data",
+  file: "--compose",
 }
 
 /** The operator has typed options, and has not seen the file. */
@@ -59,7 +60,11 @@ export function partsOf(
   { ip, device, unit, postgresql, ...asked }: AddOptions,
   active: ClusterConfig,
 ): NewService {
-  if (unit.length === 0 && asked["shared-data"] !== undefined)
+  const hasStack = asked.compose !== undefined
+  if (hasStack && (unit.length + asked.data.length > 0 || postgresql !== undefined))
+    throw usageFailure("--compose excludes --unit, --data and --postgresql")
+  if (!hasStack && asked.engine !== undefined) throw usageFailure("--engine needs --compose")
+  if (unit.length === 0 && !hasStack && asked["shared-data"] !== undefined)
     throw usageFailure("--shared-data needs --unit")
   if (unit.length === 0 && asked["accept-local-data"])
     throw usageFailure("--accept-local-data needs --unit, or only the name of a service")
@@ -75,7 +80,8 @@ export function partsOf(
   if (asked.data.length > 0 && (unit.length === 0 || asked["every-node"] || postgresql !== undefined))
     throw usageFailure("--data needs --unit, and excludes --every-node and --postgresql")
   for (const option of ["data-from", "size-mb", "nodes"] as const)
-    if (asked.data.length === 0 && asked[option] !== undefined) throw usageFailure(`--${option} needs --data`)
+    if (asked.data.length === 0 && !hasStack && asked[option] !== undefined)
+      throw usageFailure(`--${option} needs --data`)
   if (postgresql === undefined && asked.create) throw usageFailure("--create needs --postgresql")
   if (ip.length === 0 && device !== undefined) throw usageFailure("--device needs --ip")
   if (ip.length === 0 && postgresql !== undefined)

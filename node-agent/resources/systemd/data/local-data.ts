@@ -60,7 +60,10 @@ export function unaccepted(paths: readonly string[], accepted: readonly string[]
 }
 
 /** What the cluster mounts or replicates. Each kind and OCF agent has its own key for the mount point. */
-function managedPaths(resources: readonly ResourceConfig[], units: readonly Unit[]): readonly string[] {
+export function managedPaths(
+  resources: readonly ResourceConfig[],
+  units: readonly Unit[],
+): readonly string[] {
   const pathsIn = (value: unknown): readonly string[] => {
     if (typeof value === "string") return /^\/./.test(value) ? [value] : []
     return typeof value === "object" && value !== null ? Object.values(value).flatMap(pathsIn) : []

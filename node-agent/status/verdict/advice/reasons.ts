@@ -182,8 +182,9 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
     advice: "Install or repair it on the node, or correct its path in cluster.toml.",
   },
   "invalid-settings": {
-    means: "A configuration file of the database has an error, so the server ignores the agent's settings.",
-    advice: "Correct the line that `quorumbeat status` names; the agent retries automatically.",
+    means:
+      "A database's configuration has an error, so it ignores the agent's settings, or a Compose stack has changed.",
+    advice: "Correct what `quorumbeat status` names; the agent checks again automatically.",
   },
   "external-service": {
     means: "An external service that a resource needs is unreachable from the node, or denies it access.",
