@@ -1,7 +1,10 @@
 /** What a node tells commands about plain directories, on real files. */
+
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs"
 import { userInfo } from "node:os"
 import { expect, it } from "vitest"
+import { type Answerer, answerTo } from "../../../node-agent/control/history/answers.ts"
+import { PreflightAnswers } from "../../../node-agent/control/preflight/questions.ts"
 import { MirrorAnswers } from "../../../node-agent/resources/directory/questions.ts"
 import {
   idOf,
@@ -11,6 +14,8 @@ import {
   surveyPath,
 } from "../../../node-agent/resources/directory/survey.ts"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
+import { nodeId } from "../../../protocol/units.ts"
+import { configOf } from "../../support/layouts.ts"
 import { temporaryDirectory } from "../control/fixtures.ts"
 
 function directory(): string {
@@ -71,4 +76,20 @@ it("[SU12] unlocks no directory of an active service, and writes marks only into
   const mark = crypto.randomUUID()
   await expect(answers.answer({ verb: "mark", images: top, mark }, [])).rejects.toThrow("has no image")
   await expect(answers.answer({ verb: "mark", images: top, mark }, managed)).rejects.toThrow("not mounted")
+})
+
+it("[LN13] another node can ask, and gets the reason of a refusal", async () => {
+  const answers = new PreflightAnswers()
+  const preflight: Answerer["preflight"] = (question) =>
+    answers.answer(nodeId(2), question, configOf("2x2"), nodeId(1))
+  const ask = async (request: object): Promise<unknown> =>
+    JSON.parse(await answerTo(JSON.stringify({ kind: "mirror", request }), { preflight } as Answerer))
+  expect(await ask({ verb: "path", path: `${directory()}/data` })).toMatchObject({ exists: true, entries: 2 })
+  expect(await ask({ verb: "machine" })).toMatchObject({
+    ports: expect.any(Array),
+    images: expect.any(Array),
+  })
+  expect(await ask({ verb: "path", path: "/etc" })).toEqual({
+    error: expect.stringContaining("needs for itself"),
+  })
 })
