@@ -1,14 +1,16 @@
 /**
  * `npm run test:vm [-- NAME ...] [--verbose]`: a virtual machine with a watchdog and the real agent in it, broken in
  * every way; half a minute per scenario. Then the gate on each system of `gate/systems.ts`; the name `gate` selects
- * all of those. Exit status 0 only if each came out as expected.
+ * all of those. Last come the mirrored directories of `mirror/cases.ts`, which `mirror` selects.
+ * Exit status 0 only if each came out as expected.
  */
 
 import { mkdirSync } from "node:fs"
 import { join } from "node:path"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
 import { installMissing } from "../support/install/packages.ts"
-import { missingFor, needs } from "../support/needs.ts"
+import { isOnPath, missingFor, needs } from "../support/needs.ts"
+import { runOnOwnMachine } from "../support/runner/own-machine.ts"
 import { clockFigures } from "./clock-figures.ts"
 import { makeDebianImage } from "./debian-image.ts"
 import { replicateDisk } from "./disk.ts"
@@ -16,6 +18,7 @@ import { checkSystem } from "./gate/guest.ts"
 import { systems } from "./gate/systems.ts"
 import { makeImage } from "./image.ts"
 import { runMachine } from "./machine.ts"
+import { mirrorCases } from "./mirror/cases.ts"
 import { serveFiles } from "./nfs.ts"
 import { nameOf, scenarios } from "./scenarios.ts"
 import { serialFigures } from "./serial-figures.ts"
@@ -28,12 +31,14 @@ async function main(parameters: readonly string[]): Promise<number> {
     ...scenarios.map(nameOf),
     ...Object.keys(pairs),
     ...watchdogCases,
+    "mirror",
+    ...Object.keys(mirrorCases),
     "gate",
     ...systems.map(({ name }) => name),
   ]
   if (parameters.includes("--help")) {
     say(
-      `Usage: npm run test:vm -- [NAME ...] [--verbose]\n\nAll run unless you name some: ${known.join(", ")}`,
+      `Usage: npm run test:vm -- [NAME ...] [--verbose]\n\nAll run unless you name some: ${known.join(", ")}\n\n${mirrorOptions}`,
     )
     return 0
   }
@@ -85,9 +90,30 @@ async function main(parameters: readonly string[]): Promise<number> {
     const isChosen = names.length === 0 || names.includes("gate") || names.includes(system.name)
     if (isChosen && !(await passes(system.name, () => checkSystem(system, workplace, say, trace)))) wrong += 1
   }
+  const mirrors = Object.keys(mirrorCases).filter(
+    (name) => names.length === 0 || names.includes("mirror") || names.includes(name),
+  )
+  const options = parameters.filter((each) => each.startsWith("--"))
+  const mirrorMain = join(import.meta.dirname, "mirror/main.ts")
+  if (mirrors.length > 0) installMissing(mirrorNeeds)
+  if (mirrors.length > 0 && runOnOwnMachine([mirrorMain, ...mirrors, ...options]) !== 0) wrong += 1
   say(wrong === 0 ? "all as expected" : `${wrong} not as expected`)
   return wrong === 0 ? 0 : 1
 }
+
+const mirrorNeeds = [
+  ...needs.filter(({ package: name }) =>
+    ["gcc", "libc6-dev", "kmod", "e2fsprogs", "iproute2", "openssl"].includes(name ?? ""),
+  ),
+  { package: "mmdebstrap", isThere: () => isOnPath("mmdebstrap") },
+]
+
+const mirrorOptions = `Options of the cases of mirrored directories:
+  --kernel=oldest|newest  only this kernel
+  --seed=N --faults=N     of mirror/faults (default: seed 1, and 100 faults)
+  --only=KIND,...         draw only these kinds of faults
+  --choose=WORDS,...      take these choices whenever a fault offers them, as a run prints them
+  --keep-going            after a failure, go on from a fresh cluster`
 
 /** Two machines each. */
 const pairs = { drbd: replicateDisk, nfs: serveFiles, watchdogs: resetByWatchdogs }

@@ -16,7 +16,8 @@ for unit in getty.target systemd-logind.service systemd-user-sessions.service sy
   sys-fs-fuse-connections.mount modprobe@.service systemd-firstboot.service systemd-sysusers.service \
   systemd-hwdb-update.service systemd-journal-catalog-update.service systemd-update-done.service ldconfig.service \
   systemd-machine-id-commit.service systemd-remount-fs.service systemd-udev-load-credentials.service \
-  systemd-tmpfiles-setup-dev-early.service systemd-udev-trigger.service systemd-sysctl.service; do
+  systemd-tmpfiles-setup-dev-early.service systemd-udev-trigger.service systemd-sysctl.service \
+  quorumbeat-gate-watcher.service; do
   ln -sf /dev/null $units/$unit
 done
 rm -f usr/lib/systemd/system/multi-user.target.wants/dbus.service
@@ -44,6 +45,9 @@ read -r name </proc/sys/kernel/hostname
 ip address add "10.0.0.${name#a}/24" dev eth0
 ip link set eth0 up
 ip route add default via 10.0.0.254
+# The emulator forgets where all pages are whenever another process runs, so time slices are long. Only 5.10 has these.
+/sbin/sysctl -qe kernel.sched_min_granularity_ns=30000000 kernel.sched_latency_ns=120000000 kernel.sched_wakeup_granularity_ns=10000000
+/sbin/sysctl -q kernel.randomize_va_space=0
 END
 chmod +x lab/network.sh
 
@@ -54,9 +58,7 @@ printf '127.0.0.1 localhost\n10.0.0.1 a1\n10.0.0.2 a2\n' >etc/hosts
 # So the agent only has a high priority.
 echo 'QUORUMBEAT_OPTIONS="--scheduling none"' >etc/default/quorumbeat
 mkdir $units/quorumbeat.service.d
-printf '[Service]\nNice=-8\nExecStartPost=renice -n -20 -p $MAINPID\n' >$units/quorumbeat.service.d/priority.conf
-mkdir $units/quorumbeat-gate-watcher.service.d
-printf '[Service]\nTimeoutStartSec=5min\n' >$units/quorumbeat-gate-watcher.service.d/patience.conf
+printf '[Service]\nNice=-5\n' >$units/quorumbeat.service.d/priority.conf
 : >etc/resolv.conf
 : >etc/machine-id
 rm -f var/lib/dbus/machine-id

@@ -3,12 +3,10 @@
  * Commands go over a serial port (commands.c), so they also reach a guest without a network. Its log has the kernel's
  * messages, the journal and each command, with the host's time.
  */
-import { appendFileSync, statSync, writeFileSync } from "node:fs"
+import { appendFileSync, statSync } from "node:fs"
 import { createServer, type Socket } from "node:net"
-import { setPriority } from "node:os"
 import { join } from "node:path"
 import { stripVTControlCharacters } from "node:util"
-import { attempt } from "../../../protocol/result.ts"
 import { Child, run } from "../../support/cluster/child.ts"
 import { NotInTime, waitFor } from "../../support/cluster/waiting.ts"
 import { processor } from "../machine.ts"
@@ -39,7 +37,7 @@ export interface Snapshot {
 export type Cable = "plugged" | "pulled" | "silent"
 
 /** In ms, for a command or a condition, in software emulation on a busy machine. */
-export const patience = 300_000
+export const patience = 240_000
 const spareBytes = 256 << 20
 const kernelOptions = [
   ...[
@@ -49,12 +47,6 @@ const kernelOptions = [
     "init_on_alloc=0 audit=0 apparmor=0 lsm=capability noautogroup transparent_hugepage=never systemd.show_status=no",
   ],
 ]
-
-/** The guests' timers run in real time, so other work must not starve them. Linux may schedule by sessions. */
-export function favour(pid: number): void {
-  setPriority(pid, -12)
-  attempt(() => writeFileSync(`/proc/${pid}/autogroup`, "-12"))
-}
 
 export class Guest {
   readonly name: string
@@ -104,7 +96,6 @@ export class Guest {
     this.log("LAB power on")
     const program = ["qemu-system-x86_64", ...this.#hardware()]
     this.#process = new Child({ name: this.name, program, logFile: this.logFile })
-    favour(this.#process.pid)
     void this.#process.ended.then(() => this.#abandonCommands())
     const { status } = await this.#answer(0, "its boot", patience)
     if (status !== 0) throw new Error(`${this.name} did not boot: ${this.#process.lastWords()}`)
@@ -165,7 +156,7 @@ export class Guest {
   async until(what: string, command: string, limit = patience): Promise<string> {
     let last = ""
     return await waitFor(
-      { what: `${this.name}: ${what}`, limit, interval: 2_000, instead: () => last },
+      { what: `${this.name}: ${what}`, limit, interval: 3_000, instead: () => last },
       async () => {
         const { status, text } = await this.attempt(command, { limit, isQuiet: true })
         last = text.trim()

@@ -10,7 +10,7 @@ import { Child, run } from "../../support/cluster/child.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import type { Workplace } from "../../support/cluster/workplace.ts"
 import type { Kernel } from "./debian.ts"
-import { favour, Guest, patience, type Snapshot } from "./guest.ts"
+import { Guest, patience, type Snapshot } from "./guest.ts"
 import { bootImage, makeRootDisk } from "./root-disk.ts"
 
 export interface LabSnapshot {
@@ -23,11 +23,15 @@ const witnessUrl = "https://10.0.0.254:8787"
 const witnessState = "/var/lib/quorumbeat-witness"
 /** An emulated processor stalls for longer than the profile `relaxed` allows. */
 const timings = {
-  retransmit_ms: 1_200,
-  lease_ms: 6_000,
-  gather_wait_ms: 1_500,
-  voice_ttl_ms: 20_000,
-  mandate_ttl_ms: 20_000,
+  heartbeat_ms: 2_000,
+  retransmit_ms: 2_000,
+  lease_ms: 10_000,
+  gather_wait_ms: 2_500,
+  voice_ttl_ms: 40_000,
+  mandate_ttl_ms: 40_000,
+  renewal_ms: 5_000,
+  summary_interval_ms: 10_000,
+  claim_stagger_ms: 10_000,
 }
 const tolerances =
   "[links]\\njitter_ms = 4000\\njitter_critical_ms = 4000\\nrtt_ms = 4000\\nloss_ppm = 1000000\\n[clock]\\nlimit_ms = 60000"
@@ -59,7 +63,6 @@ export class Lab {
       ...["a1", "a2"].flatMap((name) => [`tuntap add ${name} mode tap`, `link set ${name} master lan up`]),
     ]
     execFileSync("ip", ["-batch", "-"], { input: network.join("\n") })
-    favour(process.pid)
     // The witness's commands look for its files in the usual place.
     execFileSync("mount", ["-t", "tmpfs", "none", "/var/lib"])
     return new Lab(workplace, await makeRootDisk(workplace), kernel)
@@ -108,7 +111,9 @@ export class Lab {
   }
 
   async healthy(limit = patience): Promise<void> {
-    for (const guest of this.guests) await guest.until("is healthy", "quorumbeat check", limit)
+    // A check takes processor time from an agent that is starting.
+    const check = "[ -S /run/quorumbeat/agent.sock ] && quorumbeat check"
+    for (const guest of this.guests) await guest.until("is healthy", check, limit)
   }
 
   /** Adds what explains a failure to the guests' logs. */
@@ -132,6 +137,8 @@ export class Lab {
     await this.off()
     rmSync(witnessState, { recursive: true, force: true })
     execFileSync("cp", ["-a", witness, witnessState])
+    // The nodes go back to the same instant, so the witness need not notice a restore (SPEC W23).
+    execFileSync("find", [witnessState, "-name", "restore.json", "-delete"])
     for (const [index, guest] of this.guests.entries()) {
       await guest.revert(guests[index])
       await guest.setCable("plugged")
@@ -153,7 +160,6 @@ export class Lab {
       logFile: join(this.workplace.directory, "witness.log"),
     })
     this.#witness = witness
-    favour(witness.pid)
     const listens = async (): Promise<true | undefined> =>
       (await run(["ss", "-Hltn", "sport = 8787"])) !== "" || undefined
     await waitFor(

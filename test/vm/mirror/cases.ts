@@ -1,0 +1,35 @@
+/** The cases that prove mirrored directories, by their names for `npm run test:vm`. */
+
+import { measure } from "./benchmark.ts"
+import { conditions, removeCondition } from "./conditions.ts"
+import type { Kernel } from "./debian.ts"
+import type { Lab } from "./lab.ts"
+import { addLedgerService } from "./ledger.ts"
+import { liveThrough } from "./lifecycle.ts"
+import { followTutorial, mirrorCompose, mirrorSqlite } from "./programs.ts"
+import { type RunPlan, runFaults } from "./seeded-run.ts"
+
+export interface Setting {
+  readonly say: (text: string) => void
+  readonly plan: RunPlan
+  readonly kernel: Kernel
+}
+
+/** Gets a healthy pair without services, and throws if it fails. */
+type Case = (lab: Lab, setting: Setting) => Promise<void>
+
+export const mirrorCases: Readonly<Record<string, Case>> = {
+  "mirror/sqlite": mirrorSqlite,
+  "mirror/tutorial": followTutorial,
+  "mirror/podman": (lab) => mirrorCompose(lab, "podman"),
+  "mirror/docker": (lab) => mirrorCompose(lab, "docker"),
+  "mirror/lifecycle": (lab, { say }) => liveThrough(lab, say),
+  "mirror/benchmark": (lab, { say }) => measure(lab, say),
+  ...Object.fromEntries(
+    Object.entries(conditions).map(([name, condition]): [string, Case] => [
+      `mirror/without-${name}`,
+      (lab, { say }) => removeCondition(lab, condition, say),
+    ]),
+  ),
+  "mirror/faults": async (lab, { plan, say }) => runFaults(await addLedgerService(lab), plan, say),
+}

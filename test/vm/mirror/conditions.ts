@@ -1,0 +1,95 @@
+/**
+ * The conditions on which DRBD on an image keeps its promise. Each is removed from the agents in turn, and the seeded run
+ * must then fail in the way that the condition prevents. Only the faults that bear on it are drawn.
+ */
+import { execFileSync } from "node:child_process"
+import { dirname } from "node:path"
+import { agentBundles, type Patch } from "../../../node-agent/build.ts"
+import { reasonOf } from "../../../protocol/result.ts"
+import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
+import type { Kernel } from "./debian.ts"
+import type { FaultKind } from "./faults.ts"
+import type { Lab } from "./lab.ts"
+import { addLedgerService } from "./ledger.ts"
+import { runFaults } from "./seeded-run.ts"
+
+interface Condition {
+  readonly patches: readonly Patch[]
+  readonly kinds: readonly FaultKind[]
+  readonly choices: readonly string[]
+  readonly failure: RegExp
+  /** The only kernel on which the removal shows. */
+  readonly kernel?: Kernel
+}
+
+const image = "node-agent/resources/directory/image.ts"
+const commands = "node-agent/resources/drbd/commands.ts"
+const replica = "node-agent/resources/drbd/replica.ts"
+
+export const conditions: Readonly<Record<string, Condition>> = {
+  "synchronous-image": {
+    patches: [{ file: image, find: '"chattr", "+S"', replace: '"chattr", "-S"' }],
+    kinds: ["power-both"],
+    choices: ["with a slow standby", "after an overwrite", "the standby returns first"],
+    failure: /^lost/,
+  },
+  "full-allocation": {
+    patches: [
+      { file: image, find: '/queue/discard_max_bytes`, "0")', replace: '/queue/nomerges`, "0")' },
+      { file: image, find: "if (blocks * 512 < size)", replace: "if (false)" },
+    ],
+    kinds: ["full-disk"],
+    choices: ["after fstrim", "of both"],
+    failure: /a full root disk/,
+  },
+  "kill-before-release": {
+    patches: [{ file: replica, find: "await this.#kernel.killUsers(minors)", replace: "[]" }],
+    kinds: ["link"],
+    choices: ["silent", "of the primary", "until writes go on"],
+    failure: /^lost/,
+  },
+  "failed-disk-rules": {
+    patches: [
+      { file: replica, find: 'if (state.hasLostDisk) return "DRBD has lost its local disk"', replace: "" },
+      { file: replica, find: "state.hasLostDisk && isInUse", replace: "false" },
+    ],
+    kinds: ["bad-blocks"],
+    choices: ["of the primary", "then soon a power cut of both", "its node returns first"],
+    failure: /^lost/,
+  },
+  "unforced-promotion": {
+    patches: [
+      { file: commands, find: '"--fencing=dont-care"', replace: "fencing" },
+      { file: commands, find: '"primary", String(minor)]', replace: '"primary", String(minor), "--force"]' },
+    ],
+    kinds: ["restart-alone"],
+    choices: [],
+    failure: /diverged/,
+  },
+}
+
+export async function removeCondition(
+  lab: Lab,
+  condition: Condition,
+  say: (text: string) => void,
+): Promise<void> {
+  const patched = await createWorkplace("mirror-patched", condition.patches)
+  const input = execFileSync("tar", ["-c", ...agentBundles], {
+    cwd: dirname(patched.program),
+    maxBuffer: 1 << 28,
+  })
+  removeWorkplace(patched)
+  await lab.onBoth((guest) =>
+    guest.run("tar -x -C /usr/lib/quorumbeat && sync && systemctl restart quorumbeat", { input }),
+  )
+  await lab.healthy()
+  const { kinds, choices } = condition
+  const service = await addLedgerService(lab)
+  try {
+    await runFaults(service, { seed: 1, count: 6, kinds, choices, keepsGoing: false }, say)
+  } catch (cause) {
+    if (!condition.failure.test(reasonOf(cause))) throw cause
+    return say(`     as it must: ${reasonOf(cause)}`)
+  }
+  throw new Error("the run has passed without the condition")
+}

@@ -1,0 +1,85 @@
+/** What an operator does to a mirror in its life, by the commands of the manual, while a client writes. */
+import assert from "node:assert/strict"
+import { setTimeout as sleep } from "node:timers/promises"
+import type { Guest } from "./guest.ts"
+import type { Lab } from "./lab.ts"
+import { addLedgerService, dataDirectory, installUnit, Ledger } from "./ledger.ts"
+import type { MirroredService } from "./service.ts"
+
+interface Pair {
+  readonly lab: Lab
+  readonly service: MirroredService
+  readonly ledger: Ledger
+  readonly primary: Guest
+  readonly standby: Guest
+}
+
+const steps: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
+  "the image has grown": grow,
+  "a standby was reverted to a snapshot": ({ lab, ledger, standby }) => revert(lab, ledger, standby),
+  "a primary was reverted to a snapshot": ({ lab, ledger, primary }) => revert(lab, ledger, primary),
+  "a node was replaced": replace,
+}
+
+export async function liveThrough(lab: Lab, say: (text: string) => void): Promise<void> {
+  const service = await addLedgerService(lab)
+  const ledger = new Ledger(lab)
+  try {
+    let primary = await service.settled()
+    for (const [name, step] of Object.entries(steps)) {
+      await ledger.served()
+      await step({ lab, service, ledger, primary, standby: lab.other(primary) })
+      primary = await ledger.judge(service)
+      say(`     ${name}`)
+    }
+    await primary.run(`quorumbeat service remove ${service.name} --yes`)
+    await ledger.verify(primary)
+    for (const guest of lab.guests) {
+      await guest.until("has no mirror left", "! grep /dev/drbd /proc/mounts && ! losetup | grep loop")
+      await guest.run(`touch ${dataDirectory}/plain`)
+    }
+    say("     the removed service has left its data in a plain directory")
+  } finally {
+    ledger.close()
+  }
+}
+
+async function grow({ primary }: Pair): Promise<void> {
+  const process = "systemctl show --property MainPID writer"
+  const before = await primary.run(process)
+  const text = await primary.run("cat /etc/quorumbeat/cluster.toml", { isQuiet: true })
+  const input = text
+    .replace(/^version = (\d+)/m, (_, version) => `version = ${Number(version) + 1}`)
+    .replace("size_mb = 48", "size_mb = 96")
+  await primary.run("cat >new.toml && quorumbeat config apply new.toml --yes", { input: `${input}\n` })
+  await primary.until("has more room", `[ $(df -m --output=size ${dataDirectory} | tail -n 1) -gt 80 ]`)
+  await primary.run(
+    `yes | head -c 56M >${dataDirectory}/bulk && sync ${dataDirectory}/bulk && rm ${dataDirectory}/bulk`,
+  )
+  assert.equal(await primary.run(process), before, "the program was restarted")
+}
+
+/** DRBD's own identifiers do not change between the snapshot and the revert, so it would copy too little. */
+async function revert(lab: Lab, ledger: Ledger, guest: Guest): Promise<void> {
+  const snapshot = guest.snapshot()
+  const primary = await ledger.served()
+  await primary.run(`yes $(date +%N) | head -c 8M >${dataDirectory}/later && sync ${dataDirectory}/later`)
+  await sleep(15_000)
+  await guest.revert(snapshot)
+  await ledger.served(lab.other(guest))
+  await guest.boot()
+}
+
+/** The new machine then has to take over. */
+async function replace({ lab, service, ledger, primary, standby }: Pair): Promise<void> {
+  await primary.revert()
+  await Promise.all([primary.boot(), ledger.served(standby)])
+  await installUnit(primary)
+  const invitation = await standby.run(`quorumbeat invite --replace ${primary.name} --yes`)
+  await primary.run(`${/quorumbeat join \S+/.exec(invitation)?.[0]} && systemctl start quorumbeat`)
+  await service.settled()
+  await standby.run("quorumbeat rehearse --yes")
+  await standby.run(`quorumbeat service move ${service.name} ${primary.name}`)
+  await ledger.served(primary)
+  await lab.healthy()
+}
