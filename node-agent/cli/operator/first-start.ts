@@ -49,8 +49,8 @@ export async function awaitStart(
   const from = performance.now()
   const shown = new Set<string>()
   let last: { place: string; run?: string | undefined; since: number } = { place: "", since: 0 }
-  for (; ; await sleep(200)) {
-    const status = await freshStatus(runtimeDirectory)
+  for (; ; await sleep(pauseAfter(performance.now() - from))) {
+    const status = await despiteRestart(() => freshStatus(runtimeDirectory))
     const waited = performance.now() - from
     const service = status.services.find((each) => each.name === name)
     const { runs, site } = whereaboutsIn(status).find((each) => each.name === name) ?? {}
@@ -89,6 +89,26 @@ export async function awaitStart(
       shown.add(state)
     }
   }
+}
+
+/** In ms. Each look makes the agent build a status, which slows down a long start on a small machine. */
+function pauseAfter(waited: number): number {
+  return Math.min(Math.max(200, waited / 15), 2_000)
+}
+
+/** Repeats a look while the agent restarts its control process, because the start continues meanwhile. */
+export async function despiteRestart<T>(
+  look: () => Promise<T>,
+  patience = 30_000,
+  pause = 1_000,
+): Promise<T> {
+  for (const deadline = performance.now() + patience; ; await sleep(pause))
+    try {
+      return await look()
+    } catch (cause) {
+      const isUnreachable = cause instanceof CommandFailure && cause.status === exitStatus.unreachable
+      if (!isUnreachable || performance.now() > deadline) throw cause
+    }
 }
 
 function hasFailedEverywhere(service: ServiceEntry | undefined, { ring }: NodeStatus): boolean {

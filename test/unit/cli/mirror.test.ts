@@ -1,10 +1,12 @@
 /** The decisions of the commands about mirrored directories. The nodes' answers are doubles. */
+
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { refuseMirrorChanges } from "../../../node-agent/cli/config/mirror-changes.ts"
 import { withNode } from "../../../node-agent/cli/config/text/cluster-text.ts"
 import { withService } from "../../../node-agent/cli/config/text/service-text.ts"
 import { findSelf } from "../../../node-agent/cli/config/this-node.ts"
 import { readPlan } from "../../../node-agent/cli/operator/adding/plan.ts"
+import { despiteRestart } from "../../../node-agent/cli/operator/first-start.ts"
 import type { AskMirror } from "../../../node-agent/cli/operator/mirror/ask.ts"
 import { awaitSync } from "../../../node-agent/cli/operator/mirror/first-sync.ts"
 import { leftoverLines } from "../../../node-agent/cli/operator/mirror/leftovers.ts"
@@ -23,6 +25,7 @@ import type { Packet } from "../../../node-agent/control/firewall/rules.ts"
 import type { ReplicaStatus } from "../../../node-agent/core/service/replicas/status.ts"
 import { readConfigText, sha256Hex } from "../../../node-agent/host/files/toml-file.ts"
 import type { NewNode } from "../../../node-agent/host/joining/new-node.ts"
+import { CommandFailure, exitStatus, failure } from "../../../node-agent/host/output.ts"
 import { mirrorOf } from "../../../node-agent/resources/directory/mirror-of.ts"
 import type { MirrorRequest } from "../../../node-agent/resources/directory/questions.ts"
 import type { MachineSurvey, PathSurvey } from "../../../node-agent/resources/directory/survey.ts"
@@ -284,6 +287,14 @@ describe("the wait for the second copy", () => {
     await expect(wait(() => standby({ role: "away" }))).rejects.toThrow(/only one copy.*a2 is offline/)
     await expect(wait(() => noting("room", String(performance.now())), 20)).rejects.toThrow("TCP port 7789")
   })
+})
+
+it("a wait outlasts a restart of the control process, but not a dead agent or another failure", async () => {
+  const gone = new CommandFailure(exitStatus.unreachable, "cannot reach the agent")
+  const failingOnce = (cause: Error) => vi.fn().mockRejectedValueOnce(cause).mockResolvedValue("status")
+  expect(await despiteRestart(failingOnce(gone), 60_000, 1)).toBe("status")
+  await expect(despiteRestart(failingOnce(failure("other")), 60_000, 1)).rejects.toThrow("other")
+  await expect(despiteRestart(() => Promise.reject(gone), 10, 1)).rejects.toBe(gone)
 })
 
 it("a removal restores no original, and names what each node has", async () => {

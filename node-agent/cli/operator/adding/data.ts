@@ -4,7 +4,7 @@ import { mirrorOf } from "../../../resources/directory/mirror-of.ts"
 import { fetchStatus } from "../../agent-client.ts"
 import { onTerminal } from "../../interruption.ts"
 import { hasTerminal } from "../action.ts"
-import { awaitStart } from "../first-start.ts"
+import { awaitStart, despiteRestart } from "../first-start.ts"
 import { Instances } from "../instances.ts"
 import { mirrorAsker } from "../mirror/ask.ts"
 import { awaitSync } from "../mirror/first-sync.ts"
@@ -76,5 +76,5 @@ export async function completeMirror(service: ServiceConfig, runtimeDirectory: s
       isChanging: async () => false,
       runOn: async () => "",
     })
-  await awaitSync({ name, port: mirror.port }, () => instances.service())
+  await awaitSync({ name, port: mirror.port }, () => despiteRestart(() => instances.service()))
 }

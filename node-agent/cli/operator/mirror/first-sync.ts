@@ -15,7 +15,7 @@ export interface SyncTimes {
   readonly stall: number
 }
 
-const usualTimes: SyncTimes = { poll: 500, line: 5_000, away: 30_000, stall: 300_000 }
+const usualTimes: SyncTimes = { poll: 2_000, line: 5_000, away: 30_000, stall: 300_000 }
 
 /** Throws if the copy does not begin, or a node stays offline. `port` is that of the mirror. */
 export async function awaitSync(
