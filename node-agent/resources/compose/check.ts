@@ -34,7 +34,7 @@ export async function checkStack(
   }
   const { proof, localData } = services.find(({ name }) => name === service.name) ?? {}
   const problems = startProblems(reading, engine, proof?.kind === "gate")
-  const inputs = await inputsOf(reading)
+  const inputs = await inputsOf(reading, service.resources)
   const warnings = [hasDrifted(config, inputs.digest) ?? []].flat()
   const paths = unaccepted(unmirrored(inputs, service.resources), localData)
   if (paths.length === 0) return { problems, warnings }
@@ -63,7 +63,10 @@ export async function localDataOfStack(
 ): Promise<FoundData> {
   try {
     return {
-      paths: unmirrored(await inputsOf(await readStack(new Engine(engine), file, project)), resources),
+      paths: unmirrored(
+        await inputsOf(await readStack(new Engine(engine), file, project), resources),
+        resources,
+      ),
     }
   } catch (cause) {
     return { paths: [], error: reasonOf(cause) }

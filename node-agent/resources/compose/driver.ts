@@ -34,6 +34,8 @@ const settleTime = 2_000
 const restartsMax = 5
 /** In ms: how often the files and images are checked. */
 const reviewInterval = 300_000
+/** In ms. */
+const obstacleTime = 5_000
 
 class ComposeResource implements Resource {
   config: ComposeConfig
@@ -66,6 +68,7 @@ class ComposeResource implements Resource {
     const reading = await readStack(new Engine(engine, left(), signal), file, project)
     const { tool, stack } = reading
     this.#problem = startProblems(reading, engine, this.#context.isGated === true)[0]
+    this.#reviewAt = Math.min(this.#reviewAt, performance.now() + reviewInterval / 10)
     if (this.#problem !== undefined) throw new Error(this.#problem)
     this.#last = undefined
     // These may have a restart policy, or the directories that were there before the mirror.
@@ -162,7 +165,9 @@ class ComposeResource implements Resource {
   }
 
   async obstacle(): Promise<Obstacle | undefined> {
-    await this.#review()
+    // A failed start waits for this answer before it is undone, and the engine may hang.
+    if (this.#problem === undefined || performance.now() >= this.#reviewAt)
+      await Promise.race([this.#review(), sleep(obstacleTime, undefined, { ref: false })])
     return await this.precheck()
   }
 
@@ -174,11 +179,12 @@ class ComposeResource implements Resource {
   }
 
   remark(): string | undefined {
+    if (this.#problem !== undefined) return `its next start would fail: ${this.#problem}`
     return hasDrifted(this.config, this.#digest)
   }
 
   impairment(): Obstacle | undefined {
-    const detail = this.#problem === undefined ? this.remark() : `the next start would fail: ${this.#problem}`
+    const detail = this.remark()
     return detail === undefined ? undefined : { cause: "invalid-settings", detail }
   }
 
@@ -204,7 +210,7 @@ class ComposeResource implements Resource {
         project,
       )
       this.#problem = startProblems(reading, engine, this.#context.isGated === true)[0]
-      this.#digest = (await inputsOf(reading)).digest
+      this.#digest = (await inputsOf(reading, this.#context.serviceResources ?? [])).digest
     } catch (cause) {
       this.#problem = reasonOf(cause)
     }

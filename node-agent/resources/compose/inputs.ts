@@ -4,8 +4,10 @@ import { basename, dirname, join } from "node:path"
 import { load } from "js-yaml"
 import * as v from "valibot"
 import { canonicalJson } from "../../../protocol/canonical.ts"
+import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import { tryOr } from "../../../protocol/result.ts"
 import { sha256Hex } from "../../host/files/toml-file.ts"
+import { mirrorsIn } from "../directory/mirror-of.ts"
 import { isWithin, outermost, sharedMounts } from "../systemd/data/paths.ts"
 import type { Reading } from "./reading.ts"
 import { pathOf } from "./stack.ts"
@@ -29,20 +31,27 @@ export interface Inputs {
 const ofNode =
   /^\/($|(dev|proc|sys|run|var\/run|lib\/modules)(\/|$)|tmp$|etc\/(localtime|timezone|machine-id|hostname|hosts|resolv\.conf|passwd|group|os-release)$)/
 
-export async function inputsOf({ tool, stack, images, volumes }: Reading): Promise<Inputs> {
+/** The mirrors among `resources` are not touched, because their disks may be suspended. */
+export async function inputsOf(
+  { tool, stack, images, volumes }: Reading,
+  resources: readonly ResourceConfig[],
+): Promise<Inputs> {
+  const mirrored = mirrorsIn(resources).flatMap(({ paths }) => paths)
+  const isInMirror = (path: string): boolean => mirrored.some((top) => isWithin(path, top))
+  const realOf = async (path: string): Promise<string> => (isInMirror(path) ? path : await resolveLinks(path))
   const mounts = stack.services.flatMap((service) => service.mounts)
   const binds = mounts.filter(({ type, source }) => type === "bind" && !ofNode.test(source))
   const network = await sharedMounts()
+  const isShared = (path: string): boolean => network.some((top) => isWithin(path, top))
   const writable = [...volumes.values()].flatMap((volume) => volume?.path ?? [])
   const files: string[] = []
   const shared: string[] = []
   const readOnly: string[] = []
   for (const { source, isWritable } of binds) {
-    const path = await resolveLinks(source)
-    // A mirror of the cluster is mounted from DRBD, but only on one node.
-    const isShared = network.some((top) => isWithin(path, top)) && !(await isOnDrbd(path))
+    const path = await realOf(source)
     if (!isWritable) readOnly.push(source)
-    else if (isShared) shared.push(path)
+    else if (isInMirror(path)) writable.push(path)
+    else if (isShared(path)) shared.push(path)
     else if ((await stat(path).catch(() => undefined))?.isDirectory() === false) files.push(source)
     else writable.push(path)
   }
@@ -52,8 +61,9 @@ export async function inputsOf({ tool, stack, images, volumes }: Reading): Promi
   const definitions = [...tool.files, join(tool.directory, ".env"), ...named.flat()]
   const contents: Record<string, string> = {}
   for (const path of [...definitions, ...stack.files, ...readOnly, ...files]) {
-    const real = await resolveLinks(path)
-    const isChanging = /^\/var\/log(\/|$)/.test(real) || directories.some((each) => isWithin(each, real))
+    const real = await realOf(path)
+    const isChanging =
+      isWithin(real, "/var/log") || isShared(real) || directories.some((each) => isWithin(each, real))
     if (!isMirrored(real))
       contents[path] = isChanging ? "directory" : await contentOf(path, { left: entriesMax })
   }
@@ -76,13 +86,6 @@ export async function inputsOf({ tool, stack, images, volumes }: Reading): Promi
 /** Also for a path whose end does not exist. */
 export function resolveLinks(path: string): Promise<string> {
   return realpath(path).catch(async () => join(await resolveLinks(dirname(path)), basename(path)))
-}
-
-const drbdMajor = 147
-
-async function isOnDrbd(path: string): Promise<boolean> {
-  const found = await stat(path).catch(() => undefined)
-  return found !== undefined && ((found.dev >> 8) & 0xfff) === drbdMajor
 }
 
 /** In bytes. Of a larger file, only the size is compared. */

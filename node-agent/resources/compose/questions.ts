@@ -76,7 +76,7 @@ export class StackAnswers {
     const engine = new Engine(request.engine, changeTime)
     const survey = this.#surveys.get(request.file)
     if (request.verb === "survey") {
-      const found = await surveyStack(request.engine, request.file, request.project)
+      const found = await surveyStack(request, managed)
       this.#surveys.set(request.file, found)
       return found
     }

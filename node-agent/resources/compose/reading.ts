@@ -20,7 +20,11 @@ export interface Reading {
 export async function readStack(engine: Engine, file: string, project?: string): Promise<Reading> {
   if (!isInstalled(engine.name)) throw new Error(`${engine.name} is not installed`)
   const tool = await toolFor(engine, file)
-  const stack = stackOf(await resolvedBy(tool, engine, project), tool.directory, project)
+  const resolved = await resolvedBy(tool, engine, project)
+  const stack = stackOf(resolved, tool.directory, project)
+  // Only docker-compose 1 prints no name. It also prints the services whose profiles it would not start.
+  const isVersion1 = engine.name === "docker" && !Object.hasOwn(Object(resolved), "name")
+  const unclear = stack.services.filter(({ keys }) => isVersion1 && keys.profiles !== undefined)
   const external = stack.networks.filter(({ isExternal }) => isExternal).map(({ name }) => name)
   const [images, volumes, drivers] = await Promise.all([
     lookUp(
@@ -35,6 +39,10 @@ export async function readStack(engine: Engine, file: string, project?: string):
   ])
   const refusals = [
     ...refusalsOf(stack, images),
+    ...unclear.map(
+      ({ name }) =>
+        `${name} has a profile, and docker-compose 1 does not say whether that is active. Remove the profile or the service`,
+    ),
     ...[...volumes].flatMap(([name, volume]) => (volume?.isPlain === false ? volumeRefusal(name) : [])),
     ...external
       .filter((name) => drivers.get(name) === undefined)

@@ -17,7 +17,7 @@ export interface Stack {
 export interface StackService {
   readonly name: string
   readonly image: string | undefined
-  /** A profile or a scale of 0 may leave it without a container. */
+  /** It has a scale of 0, and so no container. */
   readonly isOptional: boolean
   /** The restart policy of the file. */
   readonly restart: "no" | "on-failure" | "always"
@@ -118,7 +118,7 @@ function serviceOf(name: string, keys: StackService["keys"], directory: string):
   return {
     name,
     image: keys.image,
-    isOptional: (keys.profiles ?? []).length > 0 || Number(deploy?.replicas ?? keys.scale) === 0,
+    isOptional: Number(deploy?.replicas ?? keys.scale) === 0,
     restart: policy.startsWith("on-failure") ? "on-failure" : lasting,
     grace: keys.stop_grace_period === undefined ? defaultGrace : durationOf(String(keys.stop_grace_period)),
     needs: Array.isArray(needs) ? needs : Object.keys(needs),

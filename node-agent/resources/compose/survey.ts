@@ -1,5 +1,6 @@
 /** What `service add --compose` needs to know of each node. Changes nothing. */
 import { basename, dirname } from "node:path"
+import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { databaseFile } from "../systemd/data/files.ts"
 import { isWithin } from "../systemd/data/paths.ts"
@@ -54,7 +55,10 @@ export async function surveyEngines(file: string): Promise<readonly EngineSurvey
 }
 
 async function engineProblem(engine: Engine): Promise<string | undefined> {
-  if (engine.name === "podman") return undefined
+  if (engine.name === "podman") {
+    const major = Number(/\d+/.exec(await engine.output("--version")))
+    return major >= 4 ? undefined : `podman ${major} is not supported. Install version 4 or later`
+  }
   const options = await engine.output("info", "--format", "{{json .SecurityOptions}}")
   const [mode] = /rootless|userns/.exec(options) ?? []
   return (
@@ -71,16 +75,22 @@ async function madeFrom(file: string, containers: readonly Container[]): Promise
   return own
 }
 
-export async function surveyStack(name: EngineName, file: string, project?: string): Promise<StackSurvey> {
+/** `managed` are the resources of the active configuration. */
+export async function surveyStack(
+  {
+    engine: name,
+    file,
+    project,
+  }: { readonly engine: EngineName; readonly file: string; readonly project?: string | undefined },
+  managed: readonly ResourceConfig[],
+): Promise<StackSurvey> {
   const engine = new Engine(name)
   const reading = await readStack(engine, file, project)
   const { stack, images, volumes, bypasses } = reading
-  const inputs = await inputsOf(reading)
+  const inputs = await inputsOf(reading, managed)
   const containers = (await engine.containers(stack.project)).filter(({ isOneOff }) => !isOneOff)
   const missing = stack.volumes.filter((volume) => volumes.get(volume.name) === undefined)
-  const active = stack.services.filter(
-    ({ name, isOptional }) => !isOptional || containers.some(({ service }) => service === name),
-  )
+  const active = stack.services.filter(({ isOptional }) => !isOptional)
   return {
     ...inputs,
     project: stack.project,
@@ -161,7 +171,7 @@ async function takeoverRefusals(
       )
     else if (other !== undefined)
       refusals.push(`${name} was also made from ${other}, which the cluster would not read. Merge the files`)
-    else if (service === undefined || (service.isOptional && tool.words[0] !== "podman-compose"))
+    else if (service === undefined || service.isOptional)
       refusals.push(
         `the cluster would not start ${name}, because it has a profile or is not in the file. Change the file, or remove the container`,
       )

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest"
+import type { StackSurvey } from "../../../node-agent/resources/compose/survey.ts"
 import { installPodman, writeStack } from "../../support/containers/podman.ts"
 import type { Reply, Request } from "../../support/drivers/control-process.ts"
 import { controlGroup } from "../../support/drivers/entries.ts"
@@ -13,13 +14,13 @@ import { clusterConfig } from "../../unit/control/fixtures.ts"
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 120_000 })
 
-const file = "/run/stack/compose.yaml"
+const file = "/srv/stack/compose.yaml"
 const folder = mkdtempSync(join(tmpdir(), "quorumbeat-compose-"))
 const machines = new Machines({
   names: ["a1"],
   folder,
   overlays: { "/run": ["*"] },
-  setup: "mkdir /run/quorumbeat; mount -t cgroup2 none /sys/fs/cgroup",
+  setup: "mkdir /run/quorumbeat; mount -t tmpfs none /srv; mount -t cgroup2 none /sys/fs/cgroup",
 })
 const machine = machines.of("a1")
 const shell = (script: string): string => machine.run("sh", "-ec", script).trim()
@@ -52,7 +53,7 @@ function startControl(): void {
   machine.start("control", [process.execPath, program, "/run/quorumbeat", ""], { ipc: true })
 }
 
-/** A service that runs a script, and has /run/stack/data as /data. */
+/** A service that runs a script, and has /srv/stack/data as /data. */
 const service = (script: string, more: object = {}) => ({
   image: "localhost/busybox",
   command: ["sh", "-c", script],
@@ -79,7 +80,7 @@ afterEach(async () => {
   shell("rm -f /run/podman.dead /run/podman.hangs")
   expect(await call("stop")).toBe("ok")
   expect([sleepers(), containers(), await call("monitor")]).toEqual([0, "", "stopped"])
-  shell("rm -rf /run/stack")
+  shell("rm -rf /srv/stack")
   said.length = 0
 })
 
@@ -96,7 +97,7 @@ it("[CT1] [CT3] containers get no restart policy, and stop before those that the
   expect(await call("start")).toBe("ok")
   expect(shell("podman inspect --format '{{.HostConfig.RestartPolicy.Name}}' stack_db_1")).toMatch(/^(no)?$/)
   expect([sleepers(), await call("monitor"), await call("stop")]).toEqual([2, "running", "ok"])
-  expect(shell("cat /run/stack/data/stopped")).toBe("app\ndb")
+  expect(shell("cat /srv/stack/data/stopped")).toBe("app\ndb")
   expect(said.join()).not.toContain("hunter2")
 })
 
@@ -104,7 +105,7 @@ it("[CT2] a job that exits with 0 is no failure, but a crash is, and so is the e
   const job = service("until [ -e /data/done ]; do sleep 0.1; done")
   define({ db: daemon("db"), app: daemon("app"), early: service("exit 0"), job })
   expect(await call("start")).toBe("ok")
-  shell("touch /run/stack/data/done; podman wait stack_job_1")
+  shell("touch /srv/stack/data/done; podman wait stack_job_1")
   expect(await call("monitor")).toBe("running")
   shell("podman stop stack_app_1")
   expect(await call("monitor")).toBe("failed: monitor: the container stack_app_1 has exited with status 0")
@@ -119,7 +120,7 @@ it("[CT2] a start repeats a container that has a restart policy, and fails for o
   define({ app: { ...stubborn, ...service(script) } })
   expect(await call("start")).toBe("failed: the container stack_app_1 has exited with status 3")
   expect(said).toContain("stack_app_1: not yet")
-  shell("rm /run/stack/data/tried")
+  shell("rm /srv/stack/data/tried")
   define({ app: { ...stubborn, ...service(script), restart: "unless-stopped" } })
   expect([await call("start"), sleepers()]).toEqual(["ok", 1])
 })
@@ -135,7 +136,7 @@ it.each(["dead", "hangs"])(
     shell(`rm ${file}; touch /run/podman.${fault}`)
     startControl()
     expect([await call("monitor"), await call("stop"), sleepers()]).toEqual(["running", "ok", 0])
-    expect([await call("monitor"), shell("cat /run/stack/data/stopped")]).toEqual(["stopped", "db"])
+    expect([await call("monitor"), shell("cat /srv/stack/data/stopped")]).toEqual(["stopped", "db"])
   },
 )
 
@@ -145,7 +146,7 @@ it("[CT5] containers that were started by hand are found and removed, and no oth
   expect(await call("monitor")).toBe("stopped")
   shell(`podman-compose -f ${file} up -d`)
   expect([await call("monitor"), await call("stop"), containers()]).toEqual(["running", "ok", "other"])
-  expect(shell("cat /run/stack/data/stopped; podman rm -f -t 0 other >/dev/null")).toBe("db")
+  expect(shell("cat /srv/stack/data/stopped; podman rm -f -t 0 other >/dev/null")).toBe("db")
   shell(`podman-compose -f ${file} up --no-start`)
   expect(await call("monitor")).toBe("failed: monitor: the engine may start stack_db_1 by itself")
 })
@@ -159,6 +160,41 @@ it("[CT4] without the engine, no stop succeeds while a container is unknown or m
   expect(await call("monitor")).toBe("running")
   shell("touch /run/podman.dead")
   expect(await call("stop")).toMatch(/^failed: (the engine may still start a container|.* survived SIGKILL)/)
+})
+
+it("[CT8] [CT9] a survey finds the volumes of a running stack, and what the file no longer mounts", async () => {
+  const volumes = [
+    "./data:/data",
+    "pages:/pages",
+    "./site:/site:ro",
+    "./app.conf:/app.conf",
+    "/etc/localtime:/localtime",
+  ]
+  writeStack(machine, file, { services: { db: daemon("db", { volumes }) }, volumes: { pages: null } })
+  shell(`cd /srv/stack; mkdir site; echo 1 >site/index; echo 1 >app.conf; podman-compose -f ${file} up -d`)
+  const survey = (): StackSurvey => {
+    const module = join(import.meta.dirname, "../../../node-agent/resources/compose/survey.ts")
+    const script = `import { surveyStack } from "${module}"
+      console.log(JSON.stringify(await surveyStack({ engine: "podman", file: "${file}" }, [])))`
+    return JSON.parse(machine.run(process.execPath, "--input-type=module", "--eval", script))
+  }
+  const first = survey()
+  expect(first).toMatchObject({
+    isRunning: true,
+    refusals: [],
+    directories: ["/srv/stack/data", "/var/lib/containers/storage/volumes/stack_pages/_data"],
+    writableFiles: ["/srv/stack/app.conf"],
+  })
+  shell("echo 2 >/srv/stack/data/written")
+  expect(survey().digest).toBe(first.digest)
+  shell("echo 2 >/srv/stack/site/index")
+  expect(survey().digest).not.toBe(first.digest)
+  define({ db: daemon("db") })
+  expect(survey().refusals).toEqual([
+    expect.stringMatching(/stack_pages\/_data, which the file does not mount/),
+  ])
+  define({ db: daemon("db", { volumes: [".:/app", ...volumes] }) })
+  expect(survey().refusals).toEqual([expect.stringContaining(`/srv/stack contains ${file}`)])
 })
 
 it("[CT6] a start refuses an anonymous volume of an image, and never pulls", async () => {

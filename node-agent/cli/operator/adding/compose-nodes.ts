@@ -5,7 +5,7 @@ import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
 import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
 import { stacksIn } from "../../../resources/compose/check.ts"
 import { type StackAnswer, StackAnswers, type StackRequest } from "../../../resources/compose/questions.ts"
-import { fetchStatus } from "../../agent-client.ts"
+import { fetchConfiguration, fetchStatus } from "../../agent-client.ts"
 import { pathOf } from "../../config/text/cluster-text.ts"
 import { TomlEditor } from "../../config/text/toml-editor.ts"
 import { askNode } from "../../questions.ts"
@@ -19,7 +19,9 @@ export function stackAsker(runtimeDirectory: string): AskStack {
     const peer = status.peers.find(({ name }) => name === node)
     if (peer !== undefined) return askNode(runtimeDirectory, peer, { kind: "stack", request })
     if (node !== status.node.name) return err(`${node} is not a node of the cluster`)
-    return waitingFor("the container engine", () => here.answer(request, [])).then(ok, (cause) =>
+    const { services } = await fetchConfiguration(runtimeDirectory)
+    const managed = services.flatMap(({ resources }) => resources)
+    return waitingFor("the container engine", () => here.answer(request, managed)).then(ok, (cause) =>
       err(`${node}: ${reasonOf(cause)}`),
     )
   }
