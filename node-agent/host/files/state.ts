@@ -171,7 +171,7 @@ export class StateWriter {
     void this.#run()
   }
 
-  /** Call about once a second. A failing disk may never respond. `isSuspect` brings the trial write forward. */
+  /** Call about once a second. A failing disk may never respond. `isSuspect` tries it sooner. */
   check(isSuspect = false): void {
     const last = this.#last
     const least = isSuspect && !this.#busy ? suspectInterval : (this.#options.trialInterval ?? trialInterval)

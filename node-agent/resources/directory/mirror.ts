@@ -96,9 +96,8 @@ export class Mirror extends DrbdReplica {
     return isLinked(`minor-${minor}`, images) ? [minor] : []
   }
 
-  /** The primary may still have the secret of another ring key, until DRBD has refused a connection. */
-  protected get connectAttempts(): number {
-    return 2 * this.context.replicationPasswords().length
+  protected get secrets(): number {
+    return this.context.replicationPasswords().length
   }
 
   protected get mayGiveUpWrites(): boolean {
@@ -125,7 +124,7 @@ export class Mirror extends DrbdReplica {
   protected async tearDown(): Promise<void> {
     const { minor } = this.#config
     this.#stamper = undefined
-    this.shown.set("room", undefined)
+    for (const topic of ["room", "resize", "errors"]) this.shown.set(topic, undefined)
     if (this.look().isPrimary) await this.#mounts.unmount(() => this.drbd.demote(minor), this.context.log)
     if (this.look().isUp) await this.part()
     if (usedMinors().includes(minor)) await this.drbd.down(this.#name)
@@ -218,16 +217,21 @@ export class Mirror extends DrbdReplica {
     const isWaiting = state.volumes.some(({ connection }) => connection === "WFConnection")
     if (isWaiting && this.records.get("endpoints") !== this.#endpoints?.join(" ")) await this.part()
     if (!state.isPrimary || state.isSuspended) return
-    const deviceSize = (): number => sizeOfDevice(`drbd${minor}`)
-    if (state.isMirrored && deviceSize() < (await this.#image.size())) await this.drbd.grow(minor)
-    const size = deviceSize()
-    if (size !== this.#filled) {
-      await this.tools.change(["resize2fs", this.#mounts.device], undefined, noTimeLimit)
-      this.#filled = size
-      this.#isRoomDue = true
-    }
-    if (this.#isRoomDue) this.shown.set("room", await this.#mounts.room(size))
+    await this.#noting("resize", "its file system cannot grow", () => this.#fillImage(state))
+    this.shown.set("errors", this.#mounts.errors())
+    if (this.#isRoomDue) this.shown.set("room", await this.#mounts.room(sizeOfDevice(`drbd${minor}`)))
     this.#isRoomDue = false
+  }
+
+  /** DRBD takes the size of the smaller image. */
+  async #fillImage({ isMirrored }: DiskState): Promise<void> {
+    const { minor } = this.#config
+    if (isMirrored && sizeOfDevice(`drbd${minor}`) < (await this.#image.size())) await this.drbd.grow(minor)
+    const size = sizeOfDevice(`drbd${minor}`)
+    if (size === this.#filled) return
+    await this.tools.change(["resize2fs", this.#mounts.device], undefined, noTimeLimit)
+    this.#filled = size
+    this.#isRoomDue = true
   }
 
   /** An image that cannot grow keeps working at its old size. */

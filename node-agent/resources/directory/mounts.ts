@@ -5,9 +5,12 @@ import { mkdir } from "node:fs/promises"
 import { basename, dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { tryOr } from "../../../protocol/result.ts"
+import { readOptional } from "../../host/kernel/optional-files.ts"
+import { noTimeLimit } from "../../host/programs/outcome.ts"
 import type { Tools } from "../drbd/tools.ts"
 import { deviceNumber, killUsers, type Mount, mountsEverywhere, mountsOf } from "../drbd/users.ts"
 import type { Note } from "../notes.ts"
+import { failureOf } from "../resource.ts"
 import type { DirectoryResource } from "./description.ts"
 import { megabyte, mountPoint } from "./image.ts"
 import { copyOf } from "./paths.ts"
@@ -37,9 +40,22 @@ export class Mounts {
     this.#tools = tools
   }
 
+  /** Like a boot, repairs what is safe to repair if ext4 has recorded an error. */
   async mount(signal: AbortSignal): Promise<void> {
+    const mount = ["mount", "-t", "ext4", "-o", options, this.device, this.root]
     await mkdir(this.root, { recursive: true })
-    await this.#tools.change(["mount", "-t", "ext4", "-o", options, this.device, this.root], signal)
+    await this.#tools.change(mount, signal)
+    if (this.errors() === undefined) return
+    await this.#tools.change(["umount", this.root], signal)
+    // Its exit status is 1 after a repair. If errors remain, the status shows them.
+    await failureOf(this.#tools.change(["e2fsck", "-p", this.device], signal, noTimeLimit))
+    await this.#tools.change(mount, signal)
+  }
+
+  errors(): Note | undefined {
+    const count = Number(readOptional(`/sys/fs/ext4/${basename(this.device)}/errors_count`) ?? 0)
+    const fix = "Make a backup, and move the service. Its next start runs e2fsck."
+    return count > 0 ? { effect: "fault", text: "the file system in its mirror has errors", fix } : undefined
   }
 
   async bind(signal: AbortSignal): Promise<void> {

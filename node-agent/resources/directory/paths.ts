@@ -9,14 +9,14 @@
 import { createHash } from "node:crypto"
 import { accessSync, constants, existsSync, lstatSync, readdirSync } from "node:fs"
 import { chmod, chown, mkdir, rename, rm, stat, writeFile } from "node:fs/promises"
-import { basename, join } from "node:path"
+import { basename, dirname, join } from "node:path"
 import { millis } from "../../../protocol/units.ts"
 import { syncDirectory } from "../../host/files/replace.ts"
-import { readOptional } from "../../host/kernel/optional-files.ts"
+import { listOptional, readOptional } from "../../host/kernel/optional-files.ts"
 import { noTimeLimit } from "../../host/programs/outcome.ts"
 import { ask, outputOf } from "../../host/programs/query.ts"
 import type { Tools } from "../drbd/tools.ts"
-import { mountsOf, usersBelow } from "../drbd/users.ts"
+import { mountsOf, userOf } from "../drbd/users.ts"
 
 const originalSuffix = ".before-quorumbeat"
 
@@ -41,9 +41,9 @@ export async function takeIn(mountPoint: string, path: string, tools: Tools, sig
   const [copy, marker] = [copyOf(mountPoint, path), markerOf(mountPoint, path)]
   refuseOddPath(path)
   if (!existsSync(copy) || (existsSync(marker) && hasFiles(path))) {
-    const [user] = usersBelow([path])
+    const user = userOf(path)
     const name = readOptional(`/proc/${user}/comm`)?.trim()
-    if (user !== undefined) throw new Error(`${name} (process ${user}) still has a file open in ${path}`)
+    if (user !== undefined) throw new Error(`${name} (process ${user}) still uses ${path}`)
     await mkdir(path, { recursive: true })
     await mkdir(join(copy, ".."), { recursive: true })
     await mark(marker)
@@ -109,10 +109,15 @@ export async function uncover(path: string, how: { readonly restoresOriginal: bo
 
 /** The name of the newest original that was set aside, and a name for the next. */
 export function originalsOf(path: string): { readonly last: string | undefined; readonly next: string } {
-  const nameOf = (number: number): string => `${path}${originalSuffix}${number === 1 ? "" : `-${number}`}`
-  let number = 1
-  while (lstatSync(nameOf(number), { throwIfNoEntry: false }) !== undefined) number += 1
-  return { last: number === 1 ? undefined : nameOf(number - 1), next: nameOf(number) }
+  const first = `${path}${originalSuffix}`
+  const nameOf = (number: number): string => (number === 1 ? first : `${first}-${number}`)
+  // An operator may have deleted an earlier one, so the first free number need not be the highest.
+  const numbers = listOptional(dirname(path)).map((name) => {
+    const number = Number(/-(\d+)$/.exec(name)?.[1] ?? 1)
+    return name === basename(nameOf(number)) ? number : 0
+  })
+  const highest = numbers.reduce((one, other) => Math.max(one, other), 0)
+  return { last: highest === 0 ? undefined : nameOf(highest), next: nameOf(highest + 1) }
 }
 
 /** A rename would move only a link, and a copy would take another file system along. */

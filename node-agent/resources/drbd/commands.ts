@@ -136,10 +136,13 @@ export class Drbd {
    * settled, so that question is turned off meanwhile. DRBD still refuses incomplete or outdated data.
    */
   async promote(minors: readonly number[], right: Right | undefined, signal: AbortSignal): Promise<void> {
-    for (const minor of minors) {
-      await this.#setup(["disk-options", minor, "--fencing=dont-care"], signal)
-      await this.#tools.activate(["drbdsetup", "primary", String(minor)], right, signal)
-      await this.#setup(["disk-options", minor, fencing], signal)
+    try {
+      // The strictest policy of all volumes counts for each of them.
+      for (const minor of minors) await this.#setup(["disk-options", minor, "--fencing=dont-care"], signal)
+      for (const minor of minors)
+        await this.#tools.activate(["drbdsetup", "primary", String(minor)], right, signal)
+    } finally {
+      for (const minor of minors) await this.#setup(["disk-options", minor, fencing])
     }
   }
 
@@ -159,6 +162,16 @@ export class Drbd {
       history: history.filter((each) => each !== undefined),
       isNew: current === "0000000000000004",
     }
+  }
+
+  /**
+   * The kernel's last message that it has refused the peer's data, with its time. Nothing else tells that from a
+   * connection that was given up because of the network or a wrong secret.
+   */
+  async lastRefusal(minors: readonly number[]): Promise<string | undefined> {
+    const refusal = new RegExp(`drbd(${minors.join("|")})\\b.*: (Split-Brain detected but|Unrelated data)`)
+    const log = await this.#tools.read(["dmesg", "--level=alert"])
+    return log.split("\n").findLast((line) => refusal.test(line))
   }
 
   suspend(minor: number): Promise<void> {
@@ -185,14 +198,15 @@ export class Drbd {
     return this.#setup(["resize", minor, "--assume-clean"])
   }
 
-  createMetadata(minor: number, file: string, signal: AbortSignal): Promise<void> {
-    return this.#meta(minor, file, "create-md", signal)
+  /** Until it has met its peer, DRBD would otherwise write in requests of 4 KB. */
+  createMetadata(minor: number, device: string, signal: AbortSignal): Promise<void> {
+    return this.#meta(minor, device, ["create-md", "--peer-max-bio-size=1048576"], signal)
   }
 
   async attach(name: string, minor: number, data: string, meta: string, signal: AbortSignal): Promise<void> {
     await this.#setup(["new-resource", name], signal)
     await this.#setup(["new-minor", name, minor, 0], signal)
-    await this.#meta(minor, meta, "apply-al", signal)
+    await this.#meta(minor, meta, ["apply-al"], signal)
     await this.#setup(["attach", minor, data, meta, "flexible", ...mirrorDisk], signal)
   }
 
@@ -228,8 +242,8 @@ export class Drbd {
     return this.#tools.change(["drbdsetup", ...words.map(String)], signal)
   }
 
-  #meta(minor: number, device: string, verb: string, signal: AbortSignal): Promise<void> {
-    const program = ["drbdmeta", "--force", String(minor), "v08", device, "flex-external", verb]
+  #meta(minor: number, device: string, words: readonly string[], signal: AbortSignal): Promise<void> {
+    const program = ["drbdmeta", "--force", String(minor), "v08", device, "flex-external", ...words]
     return this.#tools.change(program, signal)
   }
 }

@@ -83,9 +83,10 @@ export abstract class DrbdReplica implements ReplicaResource {
   protected abstract setUp(signal: AbortSignal): Promise<void>
   /** Succeeds if nothing is set up. */
   protected abstract tearDown(signal: AbortSignal): Promise<void>
-  /** `attempt` counts from 0, up to `connectAttempts`. `discards`: the peer wins after a split brain. */
+  /** `attempt` counts from 0, and selects the secret. `discards`: the peer wins after a split brain. */
   protected abstract connect(attempt: number, discards: boolean): Promise<void>
-  protected abstract get connectAttempts(): number
+  /** How many secrets the peer may have. Each is tried twice, because a refusal makes the peer take a new one. */
+  protected abstract get secrets(): number
   protected abstract disconnect(): Promise<void>
   /** The position of a disk that is not the primary. Leaves the next higher offset unused. */
   protected abstract storedPosition(state: DiskState): Promise<Position>
@@ -252,6 +253,8 @@ export abstract class DrbdReplica implements ReplicaResource {
   /** Why a disk that is up cannot keep its role. */
   protected failure(state: DiskState): string | undefined {
     if (state.hasLostDisk) return "DRBD has lost its local disk"
+    // With `on-io-error pass_on`, DRBD keeps a disk that has failed a write.
+    if (state.isPrimary && !state.isUsable) return "the local disk has failed a write"
     if (this.#isHung) return "the local disk completes no requests"
     // The keeper restarts the instance, and makes it follow again.
     return this.#isFollowing && state.isStandAlone ? "DRBD has dropped the connection" : undefined
@@ -299,10 +302,12 @@ export abstract class DrbdReplica implements ReplicaResource {
     await this.afterReceiving?.()
   }
 
-  /** Returns false if DRBD refuses the connection, as it does after a split brain. */
+  /** Returns false if DRBD refuses the peer's data, as it does after a split brain. */
   async #receive(primary: Peer, discards: boolean, signal: AbortSignal): Promise<boolean> {
     await this.beforeReceiving?.()
-    for (let attempt = 0; attempt < this.connectAttempts; attempt += 1) {
+    let earlier: string | undefined
+    for (let attempt = 0; attempt < 2 * this.secrets; attempt += 1) {
+      if (attempt === 1) earlier = await this.drbd.lastRefusal(this.minors)
       if (this.look().isStandAlone) await this.connect(attempt, discards)
       // The primary may still have to connect, too.
       if (!(await this.#until((state) => state.isReceiving || state.isStandAlone, signal)).isReceiving)
@@ -312,7 +317,8 @@ export abstract class DrbdReplica implements ReplicaResource {
       this.#isFollowing = true
       return true
     }
-    return false
+    if ((await this.drbd.lastRefusal(this.minors)) !== earlier) return false
+    throw new Error("DRBD cannot connect: check the node's address and the port, and see the kernel's log")
   }
 
   async #until(holds: (state: DiskState) => boolean, signal: AbortSignal): Promise<DiskState> {

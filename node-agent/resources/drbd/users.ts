@@ -2,7 +2,8 @@
  * Finds the processes and mounts that use a DRBD device. It reads only /proc and /sys, because any access to
  * the file system on a suspended device may hang.
  */
-import { readlinkSync } from "node:fs"
+import { readlinkSync, realpathSync } from "node:fs"
+import { join, relative } from "node:path"
 import { setImmediate as yieldTurn } from "node:timers/promises"
 import { tryOr } from "../../../protocol/result.ts"
 import { millis } from "../../../protocol/units.ts"
@@ -14,6 +15,8 @@ export interface Mount {
   readonly id: string
   /** `MAJOR:MINOR`. */
   readonly device: string
+  /** The directory of that file system which is mounted. */
+  readonly root: string
   readonly target: string
   readonly type: string
   readonly source: string
@@ -29,10 +32,18 @@ export function mountsOf(pid: number | "self"): readonly Mount[] {
     text.replace(/\\([0-7]{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)))
   return (readOptional(`/proc/${pid}/mountinfo`) ?? "").split("\n").flatMap((line) => {
     const [before = "", after] = line.split(" - ")
-    const [id = "", , device = "", , target] = before.split(" ")
+    const [id = "", , device = "", root, target] = before.split(" ")
     const [type = "", source, options = ""] = after?.split(" ") ?? []
     if (after === undefined) return []
-    return { id, device, target: plain(target), type, source: plain(source), options: options.split(",") }
+    return {
+      id,
+      device,
+      root: plain(root),
+      target: plain(target),
+      type,
+      source: plain(source),
+      options: options.split(","),
+    }
   })
 }
 
@@ -61,11 +72,15 @@ export async function killUsers(minors: readonly number[]): Promise<readonly num
   }
 }
 
-/** The processes that have a file open in one of these directories. */
-export function usersBelow(paths: readonly string[]): readonly number[] {
-  return processes().filter((pid) =>
-    listOptional(`/proc/${pid}/fd`).some((fd) => isBelow(linkOf(`/proc/${pid}/fd/${fd}`), paths)),
-  )
+/** A process that has a file open in this directory, or has a part of it mounted, as a container would. */
+export function userOf(path: string): number | undefined {
+  const real = tryOr(() => realpathSync(path), path)
+  const holder = mountsOf("self").findLast(({ target }) => isBelow(real, [target.replace(/\/$/, "")]))
+  const inside = join(holder?.root ?? "/", relative(holder?.target ?? "/", real))
+  const isPart = ({ device, root }: Mount): boolean => device === holder?.device && isBelow(root, [inside])
+  const hasOpen = (pid: number): boolean =>
+    listOptional(`/proc/${pid}/fd`).some((fd) => isBelow(linkOf(`/proc/${pid}/fd/${fd}`), [real]))
+  return processes().find(hasOpen) ?? mountsEverywhere(isPart).find(({ mounts }) => mounts.length > 0)?.pid
 }
 
 /** Whether a server in the kernel may use a disk. No signal ends it. */

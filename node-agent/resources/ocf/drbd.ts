@@ -63,7 +63,7 @@ export class OwnDrbd extends DrbdReplica {
     return (this.records.get("minors").match(/\d+/g) ?? []).map(Number)
   }
 
-  protected get connectAttempts(): number {
+  protected get secrets(): number {
     return 1
   }
 

@@ -78,9 +78,25 @@ test("[MD3] a directory that is in use stays where it is", async () => {
   const user = spawn("sleep", ["600"], {
     stdio: [fs.openSync(join(data, "sub/rows"), "r"), "ignore", "ignore"],
   })
-  await expect(takeIn(mounted, data, tools, signal)).rejects.toThrow("still has a file open")
+  await expect(takeIn(mounted, data, tools, signal)).rejects.toThrow("still uses")
   user.kill()
   await once(user, "exit")
+})
+
+test("[MD3] a directory that a container has mounted stays where it is", async () => {
+  const script = `mount --bind "$0/sub" /mnt && echo && exec sleep 600`
+  const container = spawn("unshare", ["--mount", "sh", "-c", script, data])
+  await once(container.stdout, "data")
+  await expect(takeIn(mounted, data, tools, signal)).rejects.toThrow(`process ${container.pid}`)
+  container.kill()
+  await once(container, "exit")
+})
+
+test("[MD3] the newest original is restored, although the name of an older one is free", async () => {
+  fs.mkdirSync(`${data}.before-quorumbeat-2/old`, { recursive: true })
+  await takeIn(mounted, data, tools, signal)
+  await uncover(data, { restoresOriginal: true })
+  expect(rowsIn(data)).toBe("one")
 })
 
 test("[MD3] an original whose copy does not fit is not renamed, and the next attempt begins again", async () => {

@@ -4,7 +4,7 @@ import { join } from "node:path"
 import { afterEach, expect, test, vi } from "vitest"
 import { bootId } from "../../../../node-agent/host/kernel/machine-identity.ts"
 import type { Change, DriverContext } from "../../../../node-agent/resources/context.ts"
-import { readVolumes } from "../../../../node-agent/resources/drbd/commands.ts"
+import { Drbd, readVolumes } from "../../../../node-agent/resources/drbd/commands.ts"
 import { HangWatch, stateOf } from "../../../../node-agent/resources/drbd/state.ts"
 import type { OcfResource } from "../../../../node-agent/resources/ocf/description.ts"
 import { OwnDrbd } from "../../../../node-agent/resources/ocf/drbd.ts"
@@ -40,6 +40,7 @@ case "$*" in
   *sh-minor*) echo 0 ;;
   *sh-ll-dev*) echo "$(dirname "$0")/settings" ;;
   *version*) echo 8.4.11 ;;
+  *alert*) cat "$(dirname "$0")/log" ;;
 esac
 `
 
@@ -57,14 +58,18 @@ class Machine {
   after: Record<string, string> = { disconnect: alone, "resume-io": opened }
   told: string[] = []
   isGated = true
+  /** What the kernel logs at each attempt to connect. */
+  logged = "Split-Brain detected but unresolved, dropping connection!"
   disk: OwnDrbd
   readonly folder = temporaryDirectory()
 
   constructor(state: string) {
     this.state = state
     mkdirSync(join(this.folder, "bin"))
-    for (const name of ["drbdadm", "drbdsetup", "drbdmeta", "modinfo"]) this.#write(`bin/${name}`, reader)
+    for (const name of ["drbdadm", "drbdsetup", "drbdmeta", "modinfo", "dmesg"])
+      this.#write(`bin/${name}`, reader)
     vi.stubEnv("PATH", `${this.folder}/bin:${process.env.PATH}`)
+    this.#write("bin/log", "")
     this.settings = fenced
     this.generations = "A000"
     this.#write("quorumbeat-data.minors", "0\n")
@@ -115,6 +120,8 @@ class Machine {
   #run({ program }: Change): number {
     const words = program.slice(program[0] === "drbdadm" ? 3 : 1).filter((word) => !/^(0|data)$/.test(word))
     this.told.push(words.filter((word) => !/^--(protocol|allow|on-cong|after-sb)/.test(word)).join(" "))
+    if (words[0] === "connect")
+      this.#write("bin/log", `[${this.told.length}.0] block drbd0: ${this.logged}\n`)
     this.state = this.after[words[0] ?? ""] ?? this.state
     return 0
   }
@@ -219,6 +226,28 @@ test("a replica reports a refused connection, and one that is dropped later", as
   machine.after.connect = follower
   expect(await machine.disk.follow(a2, signal)).toBe("following")
   machine.state = alone
+  expect(await machine.disk.monitor()).toMatchObject({ kind: "failed" })
+})
+
+test("[DR6] a disk that cannot connect for another reason has not diverged", async () => {
+  const machine = new Machine(alone)
+  machine.logged = "bind before listen failed, err = -99"
+  await expect(machine.disk.follow(a2, signal)).rejects.toThrow("DRBD cannot connect")
+})
+
+test("[DR4] the question about fencing is off for all volumes before the first is promoted", async () => {
+  const told: string[] = []
+  const note = async (program: readonly string[]) =>
+    void told.push(program.slice(1).join(" ").split("-and")[0] ?? "")
+  await new Drbd({ change: note, activate: note } as never).promote([0, 1], undefined, signal)
+  expect(told).toEqual([
+    ...["disk-options 0 --fencing=dont-care", "disk-options 1 --fencing=dont-care", "primary 0", "primary 1"],
+    ...["disk-options 0 --fencing=resource", "disk-options 1 --fencing=resource"],
+  ])
+})
+
+test("[DR7] a primary has failed if DRBD keeps its disk after a failed write", async () => {
+  const machine = new Machine(connected.replace("ds:UpToDate", "ds:Inconsistent"))
   expect(await machine.disk.monitor()).toMatchObject({ kind: "failed" })
 })
 
