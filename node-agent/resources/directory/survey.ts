@@ -87,15 +87,23 @@ export function mountPoints(): readonly string[] {
 
 /** Why this directory, which is not mirrored yet, could not be copied and renamed. */
 export async function placeProblem(path: string, mounts: readonly string[]): Promise<string | undefined> {
+  if (ofDynamicUser.test(path)) return dynamicUserProblem(path)
   const mount = mounts.find((point) => isWithin(point, path))
   if (mount === path) return `${path} is a mount point, so it cannot be renamed; mirror a directory in it`
   if (mount !== undefined) return `${path} contains the mount point ${mount}`
   const existing = await nearestExisting(path)
   const real = await realpath(existing).catch(ifMissing)
   if (real === undefined) return `${existing} is a symbolic link that leads nowhere`
+  if (ofDynamicUser.test(real)) return dynamicUserProblem(path)
   if (real !== existing)
     return `${path} is reached through a symbolic link; name ${real}${path.slice(existing.length)} instead`
   return (await stat(existing)).isDirectory() ? undefined : `${existing} is not a directory`
+}
+
+const ofDynamicUser = /^\/var\/(lib|cache|log)\/private(\/|$)/
+
+function dynamicUserProblem(path: string): string {
+  return `${path} belongs to a unit with DynamicUser, whose number may differ between nodes; give the unit a fixed User`
 }
 
 /** Prints the kilobytes and the number of entries, and then each owner once. */

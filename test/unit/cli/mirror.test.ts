@@ -303,21 +303,24 @@ it("a removal restores no original, and names what each node has", async () => {
     return node === "a3" ? "a3 is down" : { hasFiles: node === "a1", original: `${path}.before-quorumbeat` }
   })
   const mirror = { paths: [path], images: "/images" }
-  expect(await leftoverLines(["a1", "a2", "a3"], mirror, { primary: "a1", covers: ["a1"] }, ask)).toEqual([
-    `a1: ${path} has the data`,
-    expect.stringMatching(/^a1: delete .* \/images \/var\/lib\/mysql.before-quorumbeat$/),
-    `a2: ${path} is empty`,
-    expect.stringMatching(/^a2: delete/),
+  const released = { primary: "a1", covers: ["a1"], advice: "Delete /images." }
+  const kept = `; its files from before the mirror are in ${path}.before-quorumbeat`
+  expect(await leftoverLines(["a1", "a2", "a3"], mirror, released, ask)).toEqual([
+    `a1: ${path} has files${kept}`,
+    `a2: ${path} is empty${kept}`,
     { warning: expect.stringContaining(`Run on a3: chattr -i ${path}`) },
-    expect.stringMatching(/^a3: delete/),
+    "a1: Delete /images.",
   ])
 })
 
-it("a removal that has copied nothing back does not offer the images for deletion", async () => {
-  const ask = asker(() => ({ hasFiles: false }))
-  expect(await leftoverLines(["a1"], { paths: [path], images: "/images" }, undefined, ask)).toEqual([
-    `a1: ${path} is empty`,
-    { warning: expect.stringContaining("its data is in /images") },
+it.each([
+  ["no primary", undefined],
+  ["a primary that may lack writes", { primary: "a1", covers: undefined, advice: "Delete /images." }],
+])("a removal with %s does not offer the images for deletion", async (_, released) => {
+  const ask = asker(() => ({ hasFiles: true }))
+  expect(await leftoverLines(["a1"], { paths: [path], images: "/images" }, released, ask)).toEqual([
+    `a1: ${path} has files`,
+    { warning: expect.stringContaining("Keep /images on every node") },
   ])
 })
 

@@ -52,6 +52,10 @@ it("refuses links, files and mount points", async () => {
   expect(await placeProblem(`${top}/data`, [`${top}/data/inner`])).toContain("contains the mount point")
 })
 
+it("refuses the directory of a dynamic user", async () => {
+  expect(await placeProblem("/var/lib/private/notes", [])).toContain("DynamicUser")
+})
+
 it("asks for room only for what an image lacks", async () => {
   const top = directory()
   expect(await roomProblem(`${top}/new`, 2 ** 40)).toContain("MB of free space")

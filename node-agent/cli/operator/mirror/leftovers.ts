@@ -24,16 +24,18 @@ export async function uncoverOn(
   return "isHeld" in answer.value ? err(`the agent of ${node} has not released it`) : ok(answer.value)
 }
 
-/** After `service remove`. Without `released`, the cluster knows of no primary. */
+/**
+ * After `service remove`. Nothing is offered for deletion unless the last primary has shown that it has all
+ * writes. Without `released`, the cluster knows of no primary.
+ */
 export async function leftoverLines(
   nodes: readonly string[],
   { paths, images }: Pick<DirectoryResource, "paths" | "images">,
-  released: Pick<Released, "primary" | "covers"> | undefined,
+  released: Released | undefined,
   ask: AskMirror,
 ): Promise<readonly Line[]> {
   const lines: Line[] = []
-  for (const node of nodes) {
-    const left = released === undefined ? [] : [images]
+  for (const node of nodes)
     for (const path of paths) {
       const answer = await uncoverOn(node, { path, restoresOriginal: false }, ask)
       if (answer.kind === "error") {
@@ -42,17 +44,14 @@ export async function leftoverLines(
         })
         continue
       }
-      if (answer.value.original !== undefined) left.push(answer.value.original)
-      if (!answer.value.hasFiles) lines.push(`${node}: ${path} is empty`)
-      else if (node !== released?.primary)
-        lines.push(`${node}: ${path} has the node's own files, which were never mirrored`)
-      else lines.push(`${node}: ${path} has the data${released.covers ? "" : ", but it may lack writes"}`)
+      const { hasFiles, original } = answer.value
+      const kept = original === undefined ? "" : `; its files from before the mirror are in ${original}`
+      lines.push(`${node}: ${path} ${hasFiles ? "has files" : "is empty"}${kept}`)
     }
-    if (left.length > 0) lines.push(`${node}: delete these when you no longer need them: ${left.join(" ")}`)
-  }
-  if (released === undefined)
-    lines.push({
-      warning: `no node is known to have run the service, so nothing was copied back. If one has, its data is in ${images}`,
-    })
-  return lines
+  if (released?.covers !== undefined) return [...lines, `${released.primary}: ${released.advice}`]
+  const doubt =
+    released === undefined
+      ? "no node is known to have run the service, so nothing was copied back"
+      : `the last primary, ${released.primary}, has not shown that it has all writes, so its files may be old or its own`
+  return [...lines, { warning: `${doubt}. Keep ${images} on every node, because the data may be only there` }]
 }
