@@ -301,9 +301,8 @@ export class Mirror extends DrbdReplica {
         }
       })
     await this.stop(signal)
-    const data =
-      returned.length === 0 ? "Its files were never moved." : `The data is in ${returned.join(", ")}.`
-    return `${data} Delete ${images} on both nodes when you no longer need the images.`
+    if (returned.length === 0) return "Its files were never moved. Keep the images of the other node."
+    return `The data is in ${returned.join(", ")}. Delete ${images} on both nodes when you no longer need the images.`
   }
 
   /** Before the first start, the node with the files to copy in is the one that has data. */
