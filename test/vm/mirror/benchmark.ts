@@ -3,7 +3,7 @@
  * loses its power, beside DRBD under Pacemaker. Emulation slows the processor but not the disk, so the figures are rough.
  */
 import { setTimeout as sleep } from "node:timers/promises"
-import type { Guest } from "./guest.ts"
+import { type Guest, slowness } from "./guest.ts"
 import type { Lab } from "./lab.ts"
 import { addLedgerService, dataDirectory, Ledger } from "./ledger.ts"
 import { pacemakerSettled, startPacemaker } from "./pacemaker.ts"
@@ -16,8 +16,6 @@ const target = 3.8
 
 export async function measure(lab: Lab, say: (text: string) => void): Promise<void> {
   const fresh = await lab.save()
-  await lab.restore(fresh)
-  await lab.healthy()
   const service = await addLedgerService(lab)
   const primary = await service.settled()
   // The service's own writes would use up the disks.
@@ -58,11 +56,11 @@ async function timeCommits(
   const writes = (guest.disk.counts.writes - before) / commits
   for (const { disk } of lab.guests) disk.repair()
   const [from = Number.NaN, to = Number.NaN] = printed.split("\n").slice(-2).map(Number)
-  const time = (to - from) / commits
+  const time = ((to - from) * slowness) / commits
   return { time, text: `${time.toFixed(1)} ms and ${writes.toFixed(1)} disk writes` }
 }
 
-/** The client's longest wait between two acknowledgements, in each failover. `settled` returns the primary. */
+/** The client's longest wait between two acknowledgements, in each failover, by the guests' clocks. `settled` returns the primary. */
 async function timeFailovers(lab: Lab, settled: () => Promise<Guest>): Promise<string> {
   const ledger = new Ledger(lab)
   const pauses: string[] = []
@@ -76,7 +74,7 @@ async function timeFailovers(lab: Lab, settled: () => Promise<Guest>): Promise<s
       await ledger.verify(await ledger.served(lab.other(primary)))
       const times = [...ledger.answered.values()].slice(first)
       const longest = Math.max(...times.map((time, index) => time - (times[index - 1] ?? time)))
-      pauses.push(`${(longest / 1000).toFixed(1)} s`)
+      pauses.push(`${(longest / slowness / 1000).toFixed(1)} s`)
       if (round < repeats - 1) await primary.boot()
     }
   } finally {

@@ -45,8 +45,7 @@ read -r name </proc/sys/kernel/hostname
 ip address add "10.0.0.${name#a}/24" dev eth0
 ip link set eth0 up
 ip route add default via 10.0.0.254
-# The emulator forgets where all pages are whenever another process runs, so time slices are long. Only 5.10 has these.
-/sbin/sysctl -qe kernel.sched_min_granularity_ns=30000000 kernel.sched_latency_ns=120000000 kernel.sched_wakeup_granularity_ns=10000000
+# The emulator can keep its translations of a library only if that is always at the same address.
 /sbin/sysctl -q kernel.randomize_va_space=0
 END
 chmod +x lab/network.sh

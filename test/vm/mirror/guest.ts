@@ -3,7 +3,7 @@
  * Commands go over a serial port (commands.c), so they also reach a guest without a network. Its log has the kernel's
  * messages, the journal and each command, with the host's time.
  */
-import { appendFileSync, statSync } from "node:fs"
+import { appendFileSync, readFileSync, statSync } from "node:fs"
 import { createServer, type Socket } from "node:net"
 import { join } from "node:path"
 import { stripVTControlCharacters } from "node:util"
@@ -37,7 +37,12 @@ export interface Snapshot {
 export type Cable = "plugged" | "pulled" | "silent"
 
 /** In ms, for a command or a condition, in software emulation on a busy machine. */
-export const patience = 240_000
+export const patience = 300_000
+/**
+ * The guests' clocks run this many times slower than the host's, so an emulated processor seems as many times faster.
+ * Otherwise the agent's fixed periods and time limits leave it no time for work.
+ */
+export const slowness = 4
 const spareBytes = 256 << 20
 const kernelOptions = [
   ...[
@@ -176,11 +181,14 @@ export class Guest {
       `file=nbd+unix://?socket=${path},if=none,id=d${index},format=raw,discard=unmap,werror=report,rerror=report`,
       ...["-device", `virtio-blk-pci,drive=d${index}`],
     ]
+    // The guest counts the host's cycles, and ignores a measurement that is far from this figure.
+    const megahertz = Number(/^cpu MHz\s*: (\S+)/m.exec(readFileSync("/proc/cpuinfo", "utf8"))?.[1])
+    const clock = `clocksource=tsc tsc_early_khz=${Math.round(megahertz * 1000 * slowness)}`
     const identity = `systemd.hostname=${this.name} systemd.machine_id=${this.name.repeat(16)}`
     return [
       ...["-accel", "tcg,thread=single", "-cpu", processor, "-m", "1024", "-nodefaults", "-no-user-config"],
       ...["-display", "none", "-kernel", this.files.kernel, "-initrd", this.files.archive],
-      ...["-append", [...kernelOptions, identity].join(" ")],
+      ...["-append", [...kernelOptions, clock, identity].join(" ")],
       ...["console", "reports", "monitor", "commands"].flatMap(socket),
       ...["-serial", "chardev:reports", "-mon", "monitor", "-device", "virtio-serial-pci,max_ports=2"],
       ...["-device", "virtconsole,chardev=console", "-device", "virtserialport,chardev=commands,nr=1"],

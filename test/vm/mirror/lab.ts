@@ -23,15 +23,11 @@ const witnessUrl = "https://10.0.0.254:8787"
 const witnessState = "/var/lib/quorumbeat-witness"
 /** An emulated processor stalls for longer than the profile `relaxed` allows. */
 const timings = {
-  heartbeat_ms: 2_000,
-  retransmit_ms: 2_000,
-  lease_ms: 10_000,
-  gather_wait_ms: 2_500,
-  voice_ttl_ms: 40_000,
-  mandate_ttl_ms: 40_000,
-  renewal_ms: 5_000,
-  summary_interval_ms: 10_000,
-  claim_stagger_ms: 10_000,
+  retransmit_ms: 600,
+  lease_ms: 3_500,
+  gather_wait_ms: 800,
+  voice_ttl_ms: 15_000,
+  mandate_ttl_ms: 15_000,
 }
 const tolerances =
   "[links]\\njitter_ms = 4000\\njitter_critical_ms = 4000\\nrtt_ms = 4000\\nloss_ppm = 1000000\\n[clock]\\nlimit_ms = 60000"
@@ -123,12 +119,13 @@ export class Lab {
     await this.onBoth((guest) => guest.attempt(command, { limit: 30_000 }).catch(() => undefined))
   }
 
-  /** Stops the agents, and leaves the guests off. */
+  /** What a power cut of both guests and the witness would leave now. All go on running. */
   async save(): Promise<LabSnapshot> {
-    await this.onBoth((guest) => guest.run("systemctl stop quorumbeat; sync"))
-    await this.off()
+    await this.onBoth((guest) => guest.run("sync"))
     const witness = join(this.workplace.directory, `witness-${++this.#snapshots}`)
+    this.#witness?.signalGroup("SIGSTOP")
     execFileSync("cp", ["-a", witnessState, witness])
+    this.#witness?.signalGroup("SIGCONT")
     return { guests: this.guests.map((guest) => guest.snapshot()), witness }
   }
 

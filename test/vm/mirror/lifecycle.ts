@@ -1,7 +1,7 @@
 /** What an operator does to a mirror in its life, by the commands of the manual, while a client writes. */
 import assert from "node:assert/strict"
 import { setTimeout as sleep } from "node:timers/promises"
-import type { Guest } from "./guest.ts"
+import { type Guest, slowness } from "./guest.ts"
 import type { Lab } from "./lab.ts"
 import { addLedgerService, dataDirectory, installUnit, Ledger } from "./ledger.ts"
 import type { MirroredService } from "./service.ts"
@@ -64,7 +64,7 @@ async function revert(lab: Lab, ledger: Ledger, guest: Guest): Promise<void> {
   const snapshot = guest.snapshot()
   const primary = await ledger.served()
   await primary.run(`yes $(date +%N) | head -c 8M >${dataDirectory}/later && sync ${dataDirectory}/later`)
-  await sleep(15_000)
+  await sleep(10_000 * slowness)
   await guest.revert(snapshot)
   await ledger.served(lab.other(guest))
   await guest.boot()
@@ -75,6 +75,7 @@ async function replace({ lab, service, ledger, primary, standby }: Pair): Promis
   await primary.revert()
   await Promise.all([primary.boot(), ledger.served(standby)])
   await installUnit(primary)
+  await primary.run(`date --set=@${await standby.run("date +%s")}`)
   const invitation = await standby.run(`quorumbeat invite --replace ${primary.name} --yes`)
   await primary.run(`${/quorumbeat join \S+/.exec(invitation)?.[0]} && systemctl start quorumbeat`)
   await service.settled()

@@ -57,7 +57,7 @@ try {
   for (const kernel of chosenKernels)
     for (const name of positionals) {
       lab.useKernel(kernel)
-      await lab.restore(formed)
+      if (!lab.a1.isOn) await lab.restore(formed)
       try {
         await lab.healthy()
         await mirrorCases[name]?.(lab, { say, plan, kernel })

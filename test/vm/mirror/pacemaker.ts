@@ -12,7 +12,7 @@ const files = {
   "/etc/corosync/corosync.conf": `totem {
   version: 2
   cluster_name: lab
-  token: 6000
+  token: 1800
 }
 quorum {
   provider: corosync_votequorum

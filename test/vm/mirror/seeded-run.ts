@@ -27,7 +27,6 @@ export async function runFaults(
 ): Promise<void> {
   const { lab } = service
   const fresh = plan.keepsGoing ? await lab.save() : undefined
-  if (fresh !== undefined) await lab.restore(fresh)
   let ledger = new Ledger(lab)
   let acknowledged = 0
   let failures = 0

@@ -35,7 +35,7 @@ static int count(int stream) {
   long slot = 0;
   while (isUsed(file, slot)) slot++;
   getrandom(&id, sizeof id, 0);
-  for (block[0] = id, block[1] = 1; !isStopping; block[1]++, usleep(300000)) {
+  for (block[0] = id, block[1] = 1; !isStopping; block[1]++, usleep(150000)) {
     if (pwrite(file, block, size, slot * size) != size || (stream == 0 && fdatasync(file) != 0)) return 1;
     dprintf(port, "%s %ld %u %ld\n", streams[stream], slot, id, block[1]);
   }
