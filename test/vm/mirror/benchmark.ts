@@ -7,6 +7,7 @@ import { type Guest, slowness } from "./guest.ts"
 import type { Lab } from "./lab.ts"
 import { addLedgerService, dataDirectory, Ledger } from "./ledger.ts"
 import { pacemakerSettled, startPacemaker } from "./pacemaker.ts"
+import type { MirroredService } from "./service.ts"
 
 const writesPerSecond = 100
 const commits = 200
@@ -14,9 +15,9 @@ const repeats = 3
 /** The highest cost of a commit that passes, as a multiple of that on the plain disk. */
 const target = 3.8
 
-export async function measure(lab: Lab, say: (text: string) => void): Promise<void> {
-  const fresh = await lab.save()
-  const service = await addLedgerService(lab)
+/** Throws if a commit costs more than the target. */
+export async function measureCommits(service: MirroredService, say: (text: string) => void): Promise<void> {
+  const { lab } = service
   const primary = await service.settled()
   // The service's own writes would use up the disks.
   await primary.run("systemctl kill --signal=STOP writer")
@@ -30,11 +31,16 @@ export async function measure(lab: Lab, say: (text: string) => void): Promise<vo
   await primary.run("systemctl kill --signal=CONT writer")
   const ratio = ratios.toSorted((one, other) => one - other)[Math.floor(repeats / 2)] ?? Number.NaN
   say(`     at ${writesPerSecond} writes a second, a commit costs ${ratio.toFixed(2)} times as much (median)`)
+  if (!(ratio <= target)) throw new Error(`a commit costs more than ${target} times as much`)
+}
+
+export async function measureFailovers(lab: Lab, say: (text: string) => void): Promise<void> {
+  const fresh = await lab.save()
+  const service = await addLedgerService(lab)
   say(`     without writes, Quorumbeat: ${await timeFailovers(lab, () => service.settled())}`)
   await lab.restore(fresh)
   await startPacemaker(lab)
   say(`     without writes, Pacemaker:  ${await timeFailovers(lab, () => pacemakerSettled(lab))}`)
-  if (!(ratio <= target)) throw new Error(`a commit costs more than ${target} times as much`)
 }
 
 async function timeCommits(
@@ -61,7 +67,7 @@ async function timeCommits(
 }
 
 /** The client's longest wait between two acknowledgements, in each failover, by the guests' clocks. `settled` returns the primary. */
-async function timeFailovers(lab: Lab, settled: () => Promise<Guest>): Promise<string> {
+export async function timeFailovers(lab: Lab, settled: () => Promise<Guest>): Promise<string> {
   const ledger = new Ledger(lab)
   const pauses: string[] = []
   try {

@@ -1,6 +1,6 @@
 /** The cases that prove mirrored directories, by their names for `npm run test:vm`. */
 
-import { measure } from "./benchmark.ts"
+import { measureCommits, measureFailovers } from "./benchmark.ts"
 import { conditions, removeCondition } from "./conditions.ts"
 import type { Kernel } from "./debian.ts"
 import type { Lab } from "./lab.ts"
@@ -23,12 +23,13 @@ export const mirrorCases: Readonly<Record<string, Case>> = {
   "mirror/tutorial": followTutorial,
   "mirror/podman": (lab) => mirrorCompose(lab, "podman"),
   "mirror/docker": (lab) => mirrorCompose(lab, "docker"),
-  "mirror/lifecycle": (lab, { say }) => liveThrough(lab, say),
-  "mirror/benchmark": (lab, { say }) => measure(lab, say),
+  "mirror/lifecycle": async (lab, { say }) => liveThrough(await addLedgerService(lab), say),
+  "mirror/commit-cost": async (lab, { say }) => measureCommits(await addLedgerService(lab), say),
+  "mirror/failover-time": (lab, { say }) => measureFailovers(lab, say),
   ...Object.fromEntries(
     Object.entries(conditions).map(([name, condition]): [string, Case] => [
       `mirror/without-${name}`,
-      (lab, { say }) => removeCondition(lab, condition, say),
+      async (lab, { say }) => removeCondition(await addLedgerService(lab), condition, say),
     ]),
   ),
   "mirror/faults": async (lab, { plan, say }) => runFaults(await addLedgerService(lab), plan, say),

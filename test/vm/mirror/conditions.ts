@@ -7,19 +7,15 @@ import { dirname } from "node:path"
 import { agentBundles, type Patch } from "../../../node-agent/build.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
-import type { Kernel } from "./debian.ts"
 import type { FaultKind } from "./faults.ts"
-import type { Lab } from "./lab.ts"
-import { addLedgerService } from "./ledger.ts"
 import { runFaults } from "./seeded-run.ts"
+import type { MirroredService } from "./service.ts"
 
 interface Condition {
   readonly patches: readonly Patch[]
   readonly kinds: readonly FaultKind[]
   readonly choices: readonly string[]
   readonly failure: RegExp
-  /** The only kernel on which the removal shows. */
-  readonly kernel?: Kernel
 }
 
 const image = "node-agent/resources/directory/image.ts"
@@ -69,7 +65,7 @@ export const conditions: Readonly<Record<string, Condition>> = {
 }
 
 export async function removeCondition(
-  lab: Lab,
+  service: MirroredService,
   condition: Condition,
   say: (text: string) => void,
 ): Promise<void> {
@@ -79,12 +75,10 @@ export async function removeCondition(
     maxBuffer: 1 << 28,
   })
   removeWorkplace(patched)
-  await lab.onBoth((guest) =>
+  await service.lab.onBoth((guest) =>
     guest.run("tar -x -C /usr/lib/quorumbeat && sync && systemctl restart quorumbeat", { input }),
   )
-  await lab.healthy()
   const { kinds, choices } = condition
-  const service = await addLedgerService(lab)
   try {
     await runFaults(service, { seed: 1, count: 6, kinds, choices, keepsGoing: false }, say)
   } catch (cause) {

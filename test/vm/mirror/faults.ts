@@ -82,8 +82,8 @@ async function cutLink(scene: Scene): Promise<void> {
     await sleep(1_000)
     await ledger.served(victim && lab.other(victim))
   }
-  await lab.setApart(false)
   await victim?.setCable("plugged")
+  await lab.setApart(false)
 }
 
 async function freezeAgent(scene: Scene): Promise<void> {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict"
 import { setTimeout as sleep } from "node:timers/promises"
 import { type Guest, slowness } from "./guest.ts"
 import type { Lab } from "./lab.ts"
-import { addLedgerService, dataDirectory, installUnit, Ledger } from "./ledger.ts"
+import { dataDirectory, installUnit, Ledger } from "./ledger.ts"
 import type { MirroredService } from "./service.ts"
 
 interface Pair {
@@ -21,8 +21,8 @@ const steps: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
   "a node was replaced": replace,
 }
 
-export async function liveThrough(lab: Lab, say: (text: string) => void): Promise<void> {
-  const service = await addLedgerService(lab)
+export async function liveThrough(service: MirroredService, say: (text: string) => void): Promise<void> {
+  const { lab } = service
   const ledger = new Ledger(lab)
   try {
     let primary = await service.settled()
