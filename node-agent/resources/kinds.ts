@@ -18,12 +18,12 @@ export const kinds = {
   command,
   ocf,
   systemd,
-  compose,
   postgresql,
-  directory,
   ip,
   port,
   dns,
+  directory,
+  compose,
 } satisfies Kinds
 
 export type KindName = keyof typeof kinds

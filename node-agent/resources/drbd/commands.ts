@@ -165,8 +165,8 @@ export class Drbd {
   }
 
   /**
-   * The kernel's last message that it has refused the peer's data, with its time. Nothing else tells that from a
-   * connection that was given up because of the network or a wrong secret.
+   * The kernel's last message that it has refused the peer's data, with its time. Nothing else tells that
+   * from a connection that was given up because of the network or a wrong secret.
    */
   async lastRefusal(minors: readonly number[]): Promise<string | undefined> {
     const refusal = new RegExp(`drbd(${minors.join("|")})\\b.*: (Split-Brain detected but|Unrelated data)`)

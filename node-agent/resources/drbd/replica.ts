@@ -85,7 +85,7 @@ export abstract class DrbdReplica implements ReplicaResource {
   protected abstract tearDown(signal: AbortSignal): Promise<void>
   /** `attempt` counts from 0, and selects the secret. `discards`: the peer wins after a split brain. */
   protected abstract connect(attempt: number, discards: boolean): Promise<void>
-  /** How many secrets the peer may have. Each is tried twice, because a refusal makes the peer take a new one. */
+  /** How many secrets the peer may have. Each is tried twice, because a refused peer takes a new one. */
   protected abstract get secrets(): number
   protected abstract disconnect(): Promise<void>
   /** The position of a disk that is not the primary. Leaves the next higher offset unused. */

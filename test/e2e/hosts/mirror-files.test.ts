@@ -83,13 +83,10 @@ test("[MD3] a directory that is in use stays where it is", async () => {
   await once(user, "exit")
 })
 
-test("[MD3] a directory that a container has mounted stays where it is", async () => {
-  const script = `mount --bind "$0/sub" /mnt && echo && exec sleep 600`
-  const container = spawn("unshare", ["--mount", "sh", "-c", script, data])
-  await once(container.stdout, "data")
-  await expect(takeIn(mounted, data, tools, signal)).rejects.toThrow(`process ${container.pid}`)
-  container.kill()
-  await once(container, "exit")
+test("[MD3] a directory of which a part is mounted elsewhere, as in a container, stays where it is", async () => {
+  fs.mkdirSync(join(disk, "elsewhere"))
+  run("mount", "--bind", join(data, "sub"), join(disk, "elsewhere"))
+  await expect(takeIn(mounted, data, tools, signal)).rejects.toThrow("still uses")
 })
 
 test("[MD3] the newest original is restored, although the name of an older one is free", async () => {

@@ -82,16 +82,26 @@ test("[C16] Redis has replicas if its service says so", () => {
   expect(refusal).toContain("expected a ticket of one site")
 })
 
-test("[C16] DRBD has replicas on two nodes, behind the gate", () => {
+test("[C16] DRBD has replicas on two nodes, with any fencing", () => {
   const disk = { kind: "ocf", name: "disk", agent: "ocf:linbit:drbd" }
   const two = { replicas: true, nodes: ["n1", "n2"] }
   expect(messages(cluster({ ...two, proof: "gate" }, disk, address))).toEqual([])
   expect(messages(cluster({ ...two, nodes: ["n1"], proof: "gate" }, disk, address))).toEqual([
     "found 1, expected 2, because DRBD 8.4 has two nodes [C16]",
   ])
-  expect(messages(cluster({ ...two, proof: "operator" }, disk, address))).toEqual([
-    'found "operator", expected "gate" with the agent ocf:linbit:drbd [C16]',
-  ])
+  expect(messages(cluster({ ...two, proof: "operator" }, disk, address))).toEqual([])
+})
+
+test("[C16] a mirror has at most two nodes, and no directory that a node needs for itself", () => {
+  const keys = { images: "/var/lib/quorumbeat-mirrors/db", size_mb: 64, port: 7789, minor: 100 }
+  const errors = (nodes: readonly string[], ...paths: readonly string[]) =>
+    messages(cluster({ replicas: true, nodes }, { kind: "directory", name: "data", paths, ...keys })).join()
+  expect(errors(["a1", "a2"], "/var/lib/mysql", "/var/lib/mysql-files")).toBe("")
+  expect(errors(["a1", "a2", "a3"], "/srv/shop")).toContain("found 3, expected 2")
+  expect(errors(["a1", "a2"], "/srv/shop", "/srv/shop/logs")).toContain("/srv/shop/logs overlaps /srv/shop")
+  expect(errors(["a1", "a2"], "/var/lib")).toContain("where the mirror keeps its images")
+  expect(errors(["a1", "a2"], "/etc")).toContain("which each node needs for itself")
+  expect(errors(["a1", "a2"], "/srv/../etc")).not.toBe("")
 })
 
 test("[C16] a database with its address needs no more keys", () => {
