@@ -31,9 +31,11 @@ export class DeadDiskWatch {
   }
 }
 
-/** Whether a mirrored service is stopping here, for which a dead disk may be the reason. */
+/** Whether a mirrored service is stopping here or has failed to, for which a dead disk may be the reason. */
 export function isMirrorStopping(node: NodeState): boolean {
-  return mirrorsOf(node).some(({ name }) => node.activations.get(name)?.phase === "stopping")
+  return mirrorsOf(node).some(({ name }) =>
+    ["stopping", "failed"].includes(node.activations.get(name)?.phase ?? ""),
+  )
 }
 
 function mirrorsOf({ config, self }: NodeState): readonly ServiceConfig[] {

@@ -65,7 +65,8 @@ export abstract class DrbdReplica implements ReplicaResource {
   #needlessSince: number | undefined
   #mending: Promise<void> | undefined
   #tending: Promise<void> | undefined
-  #lastFailure = ""
+  /** The failures that were logged since the last start. */
+  readonly #logged = new Set<string>()
   #onFailure: (() => void) | undefined
 
   constructor(config: ResourceConfig, context: DriverContext, records: Records, kernel: Kernel) {
@@ -110,6 +111,7 @@ export abstract class DrbdReplica implements ReplicaResource {
     if (this.look().isUp) await this.stop(signal)
     await this.changing(() => this.setUp(signal))
     await this.records.reserve("shared", "stale")
+    this.#logged.clear()
   }
 
   async stop(signal: AbortSignal): Promise<void> {
@@ -364,7 +366,6 @@ export abstract class DrbdReplica implements ReplicaResource {
     const tend = async (): Promise<void> => {
       if (state.isReceiving && state.isUsable && state.isMirrored) await this.records.set("stale", "")
       await this.tend(state)
-      this.#lastFailure = ""
     }
     this.#tending ??= tend()
       .catch((cause) => this.#complain(cause))
@@ -376,8 +377,8 @@ export abstract class DrbdReplica implements ReplicaResource {
   /** Logs a failure of work that is repeated, but only once. */
   #complain(cause: unknown): void {
     const reason = reasonOf(cause)
-    if (reason !== this.#lastFailure) this.context.log(reason)
-    this.#lastFailure = reason
+    if (!this.#logged.has(reason)) this.context.log(reason)
+    this.#logged.add(reason)
   }
 }
 

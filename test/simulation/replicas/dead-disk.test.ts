@@ -1,7 +1,7 @@
 /** The host's rule for a dead disk, applied to simulated nodes whose database is taken for a mirror. */
 import { expect, test } from "vitest"
 import type { NodeState } from "../../../node-agent/core/state.ts"
-import { DeadDiskWatch } from "../../../node-agent/realtime/dead-disk.ts"
+import { DeadDiskWatch, isMirrorStopping } from "../../../node-agent/realtime/dead-disk.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import { probeUplinks } from "../services/forecast-trials.ts"
@@ -39,4 +39,12 @@ test.each([
   for (const id of ended) world.powerOff(id)
   world.run(60_000)
   expect(world.active("ledger")).toEqual(owners)
+})
+
+test("[MD7] the disk is tried early during a stop, and after one that has failed", () => {
+  const world = new World(replicated(calmConfigOf("1x2")), { seed: 1 })
+  world.start()
+  const inPhase = (phase: string): boolean =>
+    isMirrorStopping({ ...withMirror(world.core(1)), activations: new Map([["ledger", { phase }]]) } as never)
+  expect(["running", "stopping", "failed", "stopped"].map(inPhase)).toEqual([false, true, true, false])
 })

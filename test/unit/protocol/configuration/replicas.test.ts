@@ -96,12 +96,12 @@ test("[C16] a mirror has at most two nodes, and no directory that a node needs f
   const keys = { images: "/var/lib/quorumbeat-mirrors/db", size_mb: 64, port: 7789, minor: 100 }
   const errors = (nodes: readonly string[], ...paths: readonly string[]) =>
     messages(cluster({ replicas: true, nodes }, { kind: "directory", name: "data", paths, ...keys })).join()
-  expect(errors(["a1", "a2"], "/var/lib/mysql", "/var/lib/mysql-files")).toBe("")
-  expect(errors(["a1", "a2", "a3"], "/srv/shop")).toContain("found 3, expected 2")
-  expect(errors(["a1", "a2"], "/srv/shop", "/srv/shop/logs")).toContain("/srv/shop/logs overlaps /srv/shop")
-  expect(errors(["a1", "a2"], "/var/lib")).toContain("where the mirror keeps its images")
-  expect(errors(["a1", "a2"], "/etc")).toContain("which each node needs for itself")
-  expect(errors(["a1", "a2"], "/srv/../etc")).not.toBe("")
+  expect(errors(["n1", "n2"], "/var/lib/mysql", "/var/lib/mysql-files")).toBe("")
+  expect(errors(["n1", "n2", "n3"], "/srv/shop")).toContain("found 3, expected 2")
+  expect(errors(["n1", "n2"], "/srv/shop", "/srv/shop/logs")).toContain("/srv/shop/logs overlaps /srv/shop")
+  expect(errors(["n1", "n2"], "/var/lib")).toContain("where the mirror keeps its images")
+  expect(errors(["n1", "n2"], "/etc")).toContain("which each node needs for itself")
+  expect(errors(["n1", "n2"], "/srv/../etc")).not.toBe("")
 })
 
 test("[C16] a database with its address needs no more keys", () => {
