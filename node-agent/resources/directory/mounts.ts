@@ -17,9 +17,9 @@ import { copyOf } from "./paths.ts"
 
 /**
  * `lazytime`: a stamp must not cause further writes, which would call for the next stamp. `noinit_itable`:
- * the image began as zeros.
+ * the image began as zeros. `nosuid`, `nodev`: its blocks come over a connection that is not encrypted.
  */
-const options = "lazytime,noinit_itable,errors=remount-ro"
+const options = "lazytime,noinit_itable,errors=remount-ro,nosuid,nodev"
 
 /** The share of the blocks or inodes from which the status calls for a larger image. */
 const fullShare = 0.8
