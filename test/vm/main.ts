@@ -13,7 +13,6 @@ import { isOnPath, missingFor, needs } from "../support/needs.ts"
 import { runOnOwnMachine } from "../support/runner/own-machine.ts"
 import { clockFigures } from "./clock-figures.ts"
 import { makeDebianImage } from "./debian-image.ts"
-import { replicateDisk } from "./disk.ts"
 import { checkSystem } from "./gate/guest.ts"
 import { systems } from "./gate/systems.ts"
 import { makeImage } from "./image.ts"
@@ -91,7 +90,8 @@ async function main(parameters: readonly string[]): Promise<number> {
     if (isChosen && !(await passes(system.name, () => checkSystem(system, workplace, say, trace)))) wrong += 1
   }
   const mirrors = Object.keys(mirrorCases).filter(
-    (name) => names.length === 0 || names.includes("mirror") || names.includes(name),
+    (name) =>
+      names.length === 0 || names.includes(name) || (names.includes("mirror") && name.startsWith("mirror/")),
   )
   const options = parameters.filter((each) => each.startsWith("--"))
   const mirrorMain = join(import.meta.dirname, "mirror/main.ts")
@@ -116,7 +116,7 @@ const mirrorOptions = `Options of the cases of mirrored directories:
   --keep-going            after a failure, go on from a fresh cluster`
 
 /** Two machines each. */
-const pairs = { drbd: replicateDisk, nfs: serveFiles, watchdogs: resetByWatchdogs }
+const pairs = { nfs: serveFiles, watchdogs: resetByWatchdogs }
 
 async function passes(name: string, run: () => Promise<void>): Promise<boolean> {
   try {

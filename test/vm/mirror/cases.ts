@@ -1,4 +1,4 @@
-/** The cases that prove mirrored directories, by their names for `npm run test:vm`. */
+/** The cases that prove mirrored directories and operators' own DRBD devices, by their names for `npm run test:vm`. */
 
 import { measureCommits, measureFailovers } from "./benchmark.ts"
 import { conditions, removeCondition } from "./conditions.ts"
@@ -6,6 +6,7 @@ import type { Kernel } from "./debian.ts"
 import type { Lab } from "./lab.ts"
 import { addLedgerService } from "./ledger.ts"
 import { liveThrough } from "./lifecycle.ts"
+import { revertOwnDevice, runOwnDevice } from "./own-device.ts"
 import { followTutorial, mirrorCompose, mirrorSqlite } from "./programs.ts"
 import { type RunPlan, runFaults } from "./seeded-run.ts"
 
@@ -19,6 +20,8 @@ export interface Setting {
 type Case = (lab: Lab, setting: Setting) => Promise<void>
 
 export const mirrorCases: Readonly<Record<string, Case>> = {
+  drbd: (lab, { say }) => runOwnDevice(lab, say),
+  "drbd/reverted": (lab, { say }) => revertOwnDevice(lab, say),
   "mirror/sqlite": mirrorSqlite,
   "mirror/tutorial": followTutorial,
   "mirror/podman": (lab) => mirrorCompose(lab, "podman"),

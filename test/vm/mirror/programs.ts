@@ -46,7 +46,7 @@ export async function mirrorSqlite(lab: Lab): Promise<void> {
   })
 }
 
-/** Runs the commands of the tutorial as they are written, and then the failover that it describes. */
+/** Runs the commands of the tutorial as they are written, the failover that it describes, and everyday commands. */
 export async function followTutorial(lab: Lab): Promise<void> {
   // The guests have the package already, and its installation would have done this.
   await lab.onBoth((guest) => guest.run("systemctl enable --now mariadb"))
@@ -77,6 +77,14 @@ export async function followTutorial(lab: Lab): Promise<void> {
     startByHand: "systemctl start mariadb",
     directories: ["/var/lib/mysql"],
   })
+  const add = blocks.find(({ text }) => text.startsWith("quorumbeat service add"))?.text ?? "false"
+  for (const command of [add, "quorumbeat rehearse --yes", "quorumbeat service restart shop"]) {
+    await lab.a1.run(command, { limit: 900_000 })
+    await service.settled()
+  }
+  const last = await service.settled()
+  await last.run("quorumbeat service remove shop --yes", { limit: 900_000 })
+  await last.run("systemctl start mariadb && mariadb -e 'SELECT name FROM shop.orders' | grep record1c")
 }
 
 const stack = {
