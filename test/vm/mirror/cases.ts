@@ -5,7 +5,7 @@ import { conditions, removeCondition } from "./conditions.ts"
 import type { Kernel } from "./debian.ts"
 import type { Lab } from "./lab.ts"
 import { addLedgerService } from "./ledger.ts"
-import { liveThrough } from "./lifecycle.ts"
+import { carryOut, tasks } from "./lifecycle.ts"
 import { revertOwnDevice, runOwnDevice } from "./own-device.ts"
 import { followTutorial, mirrorCompose, mirrorSqlite } from "./programs.ts"
 import { type RunPlan, runFaults } from "./seeded-run.ts"
@@ -26,7 +26,12 @@ export const mirrorCases: Readonly<Record<string, Case>> = {
   "mirror/tutorial": followTutorial,
   "mirror/podman": (lab) => mirrorCompose(lab, "podman"),
   "mirror/docker": (lab) => mirrorCompose(lab, "docker"),
-  "mirror/lifecycle": async (lab, { say }) => liveThrough(await addLedgerService(lab), say),
+  ...Object.fromEntries(
+    Object.entries(tasks).map(([name, task]): [string, Case] => [
+      `mirror/${name}`,
+      async (lab) => carryOut(await addLedgerService(lab), task),
+    ]),
+  ),
   "mirror/commit-cost": async (lab, { say }) => measureCommits(await addLedgerService(lab), say),
   "mirror/failover-time": (lab, { say }) => measureFailovers(lab, say),
   ...Object.fromEntries(

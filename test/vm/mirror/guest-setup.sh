@@ -5,7 +5,7 @@ cd "$1"
 units=etc/systemd/system
 
 # Nothing starts that a case does not ask for, because an emulated processor needs a second for each unit.
-rm -rf $units/*.wants $units/*.requires etc/hostname etc/rc?.d/S*
+rm -rf $units/*.wants $units/*.requires etc/hostname etc/rc?.d/* etc/init.d/*
 mkdir -p $units/multi-user.target.wants $units/sysinit.target.wants
 ln -s /usr/lib/systemd/system/quorumbeat.service $units/multi-user.target.wants/
 ln -s ../lab.service $units/sysinit.target.wants/

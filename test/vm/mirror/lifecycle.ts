@@ -14,33 +14,35 @@ interface Pair {
   readonly standby: Guest
 }
 
-const steps: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
-  "the image has grown": grow,
-  "a standby was reverted to a snapshot": ({ lab, ledger, standby }) => revert(lab, ledger, standby),
-  "a primary was reverted to a snapshot": ({ lab, ledger, primary }) => revert(lab, ledger, primary),
-  "a node was replaced": replace,
-}
+type Task = (pair: Pair) => Promise<void>
 
-export async function liveThrough(service: MirroredService, say: (text: string) => void): Promise<void> {
+export const tasks = {
+  growing: grow,
+  "reverted-standby": ({ lab, ledger, standby }) => revert(lab, ledger, standby),
+  "reverted-primary": ({ lab, ledger, primary }) => revert(lab, ledger, primary),
+  "replaced-node": replace,
+  removal: remove,
+} satisfies Record<string, Task>
+
+export async function carryOut(service: MirroredService, task: Task): Promise<void> {
   const { lab } = service
   const ledger = new Ledger(lab)
   try {
-    let primary = await service.settled()
-    for (const [name, step] of Object.entries(steps)) {
-      await ledger.served()
-      await step({ lab, service, ledger, primary, standby: lab.other(primary) })
-      primary = await ledger.judge(service)
-      say(`     ${name}`)
-    }
-    await primary.run(`quorumbeat service remove ${service.name} --yes`)
-    await ledger.verify(primary)
-    for (const guest of lab.guests) {
-      await guest.until("has no mirror left", "! grep /dev/drbd /proc/mounts && ! losetup | grep loop")
-      await guest.run(`touch ${dataDirectory}/plain`)
-    }
-    say("     the removed service has left its data in a plain directory")
+    const primary = await service.settled()
+    await ledger.served()
+    await task({ lab, service, ledger, primary, standby: lab.other(primary) })
+    if (task !== remove) await ledger.judge(service)
   } finally {
     ledger.close()
+  }
+}
+
+async function remove({ lab, service, ledger, primary }: Pair): Promise<void> {
+  await primary.run(`quorumbeat service remove ${service.name} --yes`)
+  await ledger.verify(primary)
+  for (const guest of lab.guests) {
+    await guest.until("has no mirror left", "! grep /dev/drbd /proc/mounts && ! losetup | grep loop")
+    await guest.run(`touch ${dataDirectory}/plain`)
   }
 }
 
