@@ -4,7 +4,7 @@ import { reasonOf } from "../../../protocol/result.ts"
 import { driverProblem } from "../drbd/commands.ts"
 import type { MachineCheck } from "../resource.ts"
 import type { DirectoryResource } from "./description.ts"
-import { dataImage, storageProblem } from "./image.ts"
+import { dataImage, kernelProblem, storageProblem } from "./image.ts"
 import { mountPoints, placeProblem, roomProblem } from "./survey.ts"
 
 export async function checkDirectory({ images, paths, size }: DirectoryResource): Promise<MachineCheck> {
@@ -13,6 +13,6 @@ export async function checkDirectory({ images, paths, size }: DirectoryResource)
     ? []
     : [roomProblem(images, size), ...paths.map((path) => placeProblem(path, mountPoints()))]
   const found = await Promise.all(checks.map((check) => check.catch(reasonOf)))
-  const problems = [await driverProblem(), storageProblem(images), ...found]
+  const problems = [kernelProblem(), await driverProblem(), storageProblem(images), ...found]
   return { problems: problems.filter((problem) => problem !== undefined), warnings: [] }
 }

@@ -45,8 +45,15 @@ function nearestExisting(path: string): string {
   return existsSync(path) ? path : nearestExisting(dirname(path))
 }
 
-/** Before Linux 6.0, a loop device with direct I/O ignores that its file is synchronous. */
-const usesDirectIo = (): boolean => Number.parseInt(release(), 10) >= 6
+/**
+ * In older kernels, a loop device with direct I/O ignores that its file is synchronous, and one without syncs
+ * each page by itself. They also pass on discards that are turned off, which punches holes.
+ */
+export function kernelProblem(version = release()): string | undefined {
+  const [major = 0, minor = 0] = version.split(".").map((part) => Number.parseInt(part, 10))
+  if (major > 6 || (major === 6 && minor >= 1)) return undefined
+  return `a mirror needs Linux 6.1 or later, but this is ${version}: install a newer kernel, such as linux-generic-hwe-22.04 on Ubuntu 22.04`
+}
 
 /** `diverged`: it may have acknowledged writes that the primary lacks. `replaced`: an operator gave it up. */
 export type SetAside = "diverged" | "replaced"
@@ -184,12 +191,12 @@ export class Image {
   }
 
   async #loop(path: string, signal: AbortSignal): Promise<string> {
-    const direct = `--direct-io=${usesDirectIo() ? "on" : "off"}`
-    if (loopsOf(path).length === 0) await this.#tools.change(["losetup", "--find", direct, path], signal)
+    if (loopsOf(path).length === 0)
+      await this.#tools.change(["losetup", "--find", "--direct-io=on", path], signal)
     const [loop] = loopsOf(path)
     if (loop === undefined) throw new Error(`${path} has no loop device`)
     const device = `/sys/block/${basename(loop)}`
-    if (usesDirectIo() && readOptional(`${device}/loop/dio`)?.trim() !== "1")
+    if (readOptional(`${device}/loop/dio`)?.trim() !== "1")
       throw new Error(`${path} cannot be used with direct I/O, for example because its disk has 4 KB sectors`)
     // A discard, as from fstrim, would punch a hole into the file.
     writeFileSync(`${device}/queue/discard_max_bytes`, "0")
@@ -203,8 +210,8 @@ export function sizeOfDevice(name: string): number {
 }
 
 /**
- * Without a limit, the dirty pages of a suspended mirror stall the writes to every other disk. Kernels before
- * 6.2 lack `strict_limit`.
+ * Without a limit, the dirty pages of a suspended mirror stall the writes to every other disk. Linux 6.1
+ * lacks `strict_limit`.
  */
 export function limitDirtyPages(device: string): void {
   attempt(() => writeFileSync(`/sys/class/bdi/${device}/strict_limit`, "1"))

@@ -20,6 +20,7 @@ import type { DirectoryResource } from "./description.ts"
 import {
   dataImage,
   Image,
+  kernelProblem,
   limitDirtyPages,
   metadataSize,
   type SetAside,
@@ -106,7 +107,7 @@ export class Mirror extends DrbdReplica {
 
   protected async setUp(signal: AbortSignal): Promise<void> {
     const { images, minor, size } = this.#config
-    const problem = (await driverProblem()) ?? storageProblem(images)
+    const problem = kernelProblem() ?? (await driverProblem()) ?? storageProblem(images)
     if (problem !== undefined) throw new Error(problem)
     if (readOptional("/proc/drbd") === undefined) await this.tools.change(["modprobe", "drbd"], signal)
     // An interrupted start may have left the resource without a disk.

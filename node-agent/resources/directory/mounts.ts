@@ -1,6 +1,6 @@
 /** The file system in the image, and the bind mounts through which programs see it. */
 
-import { realpathSync } from "node:fs"
+import { realpathSync, writeFileSync } from "node:fs"
 import { mkdir } from "node:fs/promises"
 import { basename, dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -45,11 +45,14 @@ export class Mounts {
     const mount = ["mount", "-t", "ext4", "-o", options, this.device, this.root]
     await mkdir(this.root, { recursive: true })
     await this.#tools.change(mount, signal)
-    if (this.errors() === undefined) return
-    await this.#tools.change(["umount", this.root], signal)
-    // Its exit status is 1 after a repair. If errors remain, the status shows them.
-    await failureOf(this.#tools.change(["e2fsck", "-p", this.device], signal, noTimeLimit))
-    await this.#tools.change(mount, signal)
+    if (this.errors() !== undefined) {
+      await this.#tools.change(["umount", this.root], signal)
+      // Its exit status is 1 after a repair. If errors remain, the status shows them.
+      await failureOf(this.#tools.change(["e2fsck", "-p", this.device], signal, noTimeLimit))
+      await this.#tools.change(mount, signal)
+    }
+    // ext4 would ask the device to zero small extents, which a loop device does by punching a hole.
+    writeFileSync(`/sys/fs/ext4/${basename(this.device)}/extent_max_zeroout_kb`, "0")
   }
 
   errors(): Note | undefined {

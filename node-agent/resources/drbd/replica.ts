@@ -58,8 +58,8 @@ export abstract class DrbdReplica implements ReplicaResource {
   /** A verb is changing the role, so nothing else may connect the disk or resume its writes. */
   #isChanging = false
   #isFollowing = false
-  /** The agent itself has detached the disk, which therefore lacks no acknowledged write. */
-  #isGivenUp = false
+  /** The disk is detached, and it is settled whether it lacks acknowledged writes. */
+  #isLossJudged = false
   #isHung = false
   /** Since when writes are suspended although the peer is in sync. */
   #needlessSince: number | undefined
@@ -118,7 +118,7 @@ export abstract class DrbdReplica implements ReplicaResource {
     // DRBD forgets with the stop that the disk had failed.
     if (this.look().hasLostDisk) await this.records.reserve("stale").catch((cause) => this.#complain(cause))
     await this.changing(() => this.tearDown(signal))
-    this.#isGivenUp = false
+    this.#isLossJudged = false
     this.shown.set("resync", undefined)
   }
 
@@ -215,7 +215,7 @@ export abstract class DrbdReplica implements ReplicaResource {
     const { volumes } = this.look()
     // The peer is back, or the local disk is still busy. The keeper calls again.
     if (volumes.some(({ isSuspended, localRequests }) => !isSuspended || localRequests > 0)) return
-    this.#isGivenUp = true
+    this.#isLossJudged = true
     for (const minor of minors) await this.drbd.dropDisk(minor)
     for (const minor of minors) await this.drbd.resume(minor)
   }
@@ -243,12 +243,15 @@ export abstract class DrbdReplica implements ReplicaResource {
   protected look(): DiskState {
     const { minors } = this
     const state = stateOf(this.#kernel.volumes().filter(({ minor }) => minors.includes(minor)))
-    // A primary without a usable peer cannot go on without its disk, so that disk has missed nothing.
-    const wasAlone = state.isPrimary && this.#awaited?.length === 0 && !state.isMirrored
     // An ordinary stop also detaches the disk, once it is neither connected nor the primary.
     const isInUse = state.isPrimary || !state.isStandAlone
-    if (state.hasLostDisk && isInUse && !this.#isGivenUp && !wasAlone)
-      void this.records.set("stale", staleness.failed).catch((cause) => this.#complain(cause))
+    if (state.hasLostDisk && isInUse && !this.#isLossJudged) {
+      this.#isLossJudged = true
+      // Writes go on without this disk only if the peer has a usable one.
+      const wasAlone = state.isPrimary && this.#awaited?.length === 0 && !state.isMirrored
+      if (!wasAlone && !state.hasPeerLostDisk)
+        void this.records.set("stale", staleness.failed).catch((cause) => this.#complain(cause))
+    }
     return state
   }
 
@@ -344,7 +347,7 @@ export abstract class DrbdReplica implements ReplicaResource {
     const isNeedless = now - (this.#needlessSince ?? now) > needlessAfter
     const resumes = isSuspended && (this.#awaited?.length === 0 || isNeedless)
     // DRBD drops the connection if the peer has diverged.
-    const connects = isStandAlone && !this.#isChanging && !this.#isGivenUp && this.peer !== undefined
+    const connects = isStandAlone && !this.#isChanging && !this.#isLossJudged && this.peer !== undefined
     if (!isPrimary || !(suspends || resumes || connects)) return Promise.resolve()
     const mend = async (): Promise<void> => {
       if (suspends) for (const minor of minors) await this.drbd.suspend(minor)
@@ -359,6 +362,8 @@ export abstract class DrbdReplica implements ReplicaResource {
 
   #tick(): void {
     const state = this.look()
+    // An operator may have attached it again.
+    if (state.isUsable && !state.isSuspended) this.#isLossJudged = false
     this.#isHung = this.#hangs.isHung(state, performance.now())
     if (this.#isChanging || !state.isUp) return
     if (state.isPrimary && (state.hasLostDisk || this.#isHung)) this.#onFailure?.()

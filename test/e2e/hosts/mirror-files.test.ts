@@ -6,7 +6,12 @@ import { tmpdir } from "node:os"
 import { basename, join } from "node:path"
 import { afterEach, beforeEach, expect, test } from "vitest"
 import type { DirectoryResource } from "../../../node-agent/resources/directory/description.ts"
-import { dataImage, Image, storageProblem } from "../../../node-agent/resources/directory/image.ts"
+import {
+  dataImage,
+  Image,
+  kernelProblem,
+  storageProblem,
+} from "../../../node-agent/resources/directory/image.ts"
 import { copyOf, giveBack, takeIn, uncover } from "../../../node-agent/resources/directory/paths.ts"
 import { helperScript, resyncFile } from "../../../node-agent/resources/directory/resync-check.ts"
 import { firstStamp, readStamp, stampLine } from "../../../node-agent/resources/directory/stamp.ts"
@@ -62,6 +67,11 @@ test("[MD1] [MD2] an image is synchronous, takes no discards, and gets its holes
 test("[MD1] images are kept only on ext4", () => {
   expect(storageProblem(images)).toBeUndefined()
   expect(storageProblem("/dev/shm/images")).toContain("is on tmpfs")
+})
+
+test("[MD1] kernels before 6.1 are refused", () => {
+  const versions = ["5.10.0-32-amd64", "6.0.12", "6.1.0-59-amd64", "6.12.1+deb13", "7.0-amd64"]
+  expect(versions.filter((version) => kernelProblem(version) !== undefined)).toEqual(versions.slice(0, 2))
 })
 
 test("[MD3] an original is copied and renamed, and nothing can be written in its place", async () => {

@@ -307,6 +307,18 @@ test("[DR7] the disk of a primary that had no peer has missed nothing", async ()
   expect(await machine.disk.position()).toEqual({ epoch, offset: 1 })
 })
 
+test("[DR7] a disk that failed together with the peer's has missed nothing", async () => {
+  const machine = await started(connected)
+  await machine.disk.waitFor([a2], 0, signal)
+  for (const peer of ["Diskless", "DUnknown"]) {
+    machine.state = diskless.replace("UpToDate", peer)
+    await machine.disk.monitor()
+  }
+  await machine.disk.stop(signal)
+  await machine.reboot()
+  expect(await machine.disk.position()).toEqual({ epoch, offset: 1 })
+})
+
 test("[DR7] the detach of an ordinary stop is no failure", async () => {
   const machine = await started(alone.replace("Consistent", "Failed"))
   await machine.disk.stop(signal)
