@@ -66,6 +66,8 @@ const chapters: Readonly<Record<string, string>> = {
   PG: "PostgreSQL",
   RD: "Redis",
   DR: "DRBD",
+  MD: "mirrored directories",
+  CT: "Compose stacks",
   SU: "systemd units",
   G: "the gate and virtual IPs",
   GN: "a saved copy of the gate",

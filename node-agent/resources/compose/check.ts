@@ -53,7 +53,7 @@ export function startProblems(reading: Reading, engine: EngineName, isGated: boo
 /** A sentence if this node's `digest` is not the configured one. */
 export function hasDrifted({ digest, file }: ComposeResource, own: string | undefined): string | undefined {
   if (digest === undefined || own === undefined || own === digest) return undefined
-  return `the files or images of ${file} have changed, so the nodes may differ. Repeat quorumbeat service add`
+  return `the files or images of ${file} have changed, so the nodes may differ. Repeat the command that added the service`
 }
 
 /** Never rejects (SPEC SU11). */

@@ -122,7 +122,7 @@ export class Mounts {
       effect: "fault",
       text:
         used >= fullShare ? `its mirror is nearly full: ${room}` : "its mirror has nearly used up its inodes",
-      fix: "Raise size_mb of the resource, and run quorumbeat config apply. The service keeps running.",
+      fix: "Raise size_mb in a copy of cluster.toml, and run quorumbeat config apply FILE",
     }
   }
 
