@@ -9,7 +9,8 @@ import { join } from "node:path"
 import { mirror, unpackKernel } from "../gate/systems.ts"
 import { cache, unpackedKernel } from "../image.ts"
 
-export const kernels = { oldest: "bullseye", newest: "sid" }
+/** Mirrors are refused before Linux 6.1, which Debian 12 has. */
+export const kernels = { oldest: "bookworm", newest: "sid" }
 export type Kernel = keyof typeof kernels
 
 const packages = [

@@ -53,7 +53,7 @@ export async function makeRootDisk({ directory, program }: Workplace): Promise<s
 
 function debianDisk(): string {
   const debian = fetchDebian()
-  const folder = cached(`${basename(debian)}-disk`, (partial) => {
+  const folder = cached(`${basename(debian)}-${Object.values(kernels).join("-")}`, (partial) => {
     for (const kernel of Object.keys(kernels) as Kernel[])
       execFileSync("cp", ["-a", join(fetchKernelOf(kernel), "usr/lib/modules"), join(debian, "usr/lib")])
     const options = ["-q", "-t", "ext4", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-d", debian]
