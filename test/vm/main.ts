@@ -18,6 +18,7 @@ import { systems } from "./gate/systems.ts"
 import { makeImage } from "./image.ts"
 import { runMachine } from "./machine.ts"
 import { mirrorCases } from "./mirror/cases.ts"
+import { debianDisk } from "./mirror/root-disk.ts"
 import { serveFiles } from "./nfs.ts"
 import { nameOf, scenarios } from "./scenarios.ts"
 import { serialFigures } from "./serial-figures.ts"
@@ -95,7 +96,10 @@ async function main(parameters: readonly string[]): Promise<number> {
   )
   const options = parameters.filter((each) => each.startsWith("--"))
   const mirrorMain = join(import.meta.dirname, "mirror/main.ts")
-  if (mirrors.length > 0) installMissing(mirrorNeeds)
+  if (mirrors.length > 0) {
+    installMissing(mirrorNeeds)
+    debianDisk()
+  }
   if (mirrors.length > 0 && runOnOwnMachine([mirrorMain, ...mirrors, ...options]) !== 0) wrong += 1
   say(wrong === 0 ? "all as expected" : `${wrong} not as expected`)
   return wrong === 0 ? 0 : 1

@@ -51,7 +51,8 @@ export async function makeRootDisk({ directory, program }: Workplace): Promise<s
   return file
 }
 
-function debianDisk(): string {
+/** Downloads what the cache lacks, so the first call needs the host's network. */
+export function debianDisk(): string {
   const debian = fetchDebian()
   const folder = cached(`${basename(debian)}-${Object.values(kernels).join("-")}`, (partial) => {
     for (const kernel of Object.keys(kernels) as Kernel[])
