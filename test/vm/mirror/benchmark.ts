@@ -67,7 +67,7 @@ async function timeCommits(
 }
 
 /** The client's longest wait between two acknowledgements, in each failover, by the guests' clocks. `settled` returns the primary. */
-export async function timeFailovers(lab: Lab, settled: () => Promise<Guest>): Promise<string> {
+async function timeFailovers(lab: Lab, settled: () => Promise<Guest>): Promise<string> {
   const ledger = new Ledger(lab)
   const pauses: string[] = []
   try {

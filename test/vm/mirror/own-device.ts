@@ -27,7 +27,7 @@ export async function runOwnDevice(lab: Lab, say: Say): Promise<void> {
   await prepare(lab)
   await checkCommonSection(lab.a1)
   say("     the section common is judged like the resource's own settings")
-  await lab.a1.run("quorumbeat config apply /root/next.toml --yes")
+  await lab.a1.run("quorumbeat config apply /srv/next.toml --yes")
   const ledger = new Ledger(lab)
   try {
     for (const [text, step] of Object.entries(steps)) {
@@ -51,17 +51,17 @@ async function prepare(lab: Lab): Promise<void> {
   })
   const fill = `mount /dev/drbd0 /mnt && /lab/writer prepare /mnt && umount /mnt`
   await a1.run(onOne.replace("&& drbdadm down", `&& ${fill} && drbdadm down`))
-  const next = `awk '/^version/ { $3 += 1 } 1' /etc/quorumbeat/cluster.toml >/root/next.toml`
-  await a1.run(`${next} && cat >>/root/next.toml`, { input: `\n${service}` })
+  const next = `awk '/^version/ { $3 += 1 } 1' /etc/quorumbeat/cluster.toml >/srv/next.toml`
+  await a1.run(`${next} && cat >>/srv/next.toml`, { input: `\n${service}` })
 }
 
 async function checkCommonSection(guest: Guest): Promise<void> {
   const file = "/etc/drbd.d/global_common.conf"
   const wrong = "common { net { after-sb-1pri discard-secondary; } }"
   const { status, text } = await guest.attempt(
-    `cp ${file} /root/common; echo '${wrong}' >${file}; quorumbeat config check /root/next.toml --resources`,
+    `cp ${file} /srv/common; echo '${wrong}' >${file}; quorumbeat config check /srv/next.toml --resources`,
   )
-  await guest.run(`cp /root/common ${file} && sync`)
+  await guest.run(`cp /srv/common ${file} && sync`)
   if (status === 0 || !text.includes("after-sb-1pri")) throw new Error(`${wrong} was accepted: ${text}`)
 }
 
@@ -144,7 +144,7 @@ const steps: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
 /** SPEC DR5, DR6. The operator chooses a reverted disk, although the primary has acknowledged more. */
 export async function revertOwnDevice(lab: Lab, say: Say): Promise<void> {
   await prepare(lab)
-  await lab.a1.run("quorumbeat config apply /root/next.toml --yes")
+  await lab.a1.run("quorumbeat config apply /srv/next.toml --yes")
   const ledger = new Ledger(lab)
   const first = await settled(lab, ledger)
   const [primary, standby] = [lab.other(first), first]
