@@ -105,7 +105,7 @@ function bundleAgent(
     // Packages with native code stay external: the workerd binary, and koffi with its per-platform libraries.
     external: ["workerd", "koffi"],
     banner: { js: agentBanner },
-    plugins: [loadSeparately, commandEntries, builtinsByName],
+    plugins: [loadSeparately, commandEntries, builtinsByName, asciiYaml],
   })
 }
 
@@ -211,6 +211,18 @@ function namedExports(path: string, names: readonly string[]): string {
 }
 
 const root = resolve(import.meta.dirname, "..")
+
+/** esbuild keeps the comments within an expression as they are, and those of js-yaml are not ASCII. */
+const asciiYaml: esbuild.Plugin = {
+  name: "ascii-yaml",
+  setup: (pluginBuild) => {
+    const escaped = (character: string): string =>
+      `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
+    pluginBuild.onLoad({ filter: /js-yaml\.mjs$/ }, async ({ path }) => ({
+      contents: (await readFile(path, "utf8")).replace(/[\u0080-\uffff]/g, escaped),
+    }))
+  },
+}
 
 // CommonJS packages in an ES module still call `require` for Node's built-in modules.
 const agentBanner = [

@@ -114,7 +114,8 @@ const mirrorConnection = [
   ...["--timeout=30", "--ko-count=4", "--csums-alg=sha256", "--cram-hmac-alg=sha256"],
 ]
 
-const mirrorDisk = [fencing, "--on-io-error=detach", "--c-fill-target=1M", "--c-min-rate=8M"]
+/** A resync asks for at most `c-fill-target` ten times a second. */
+const mirrorDisk = [fencing, "--on-io-error=detach", "--c-fill-target=4M", "--c-min-rate=8M"]
 
 /** The two ends of a connection, as `ipv4:HOST:PORT` or `ipv6:[HOST]:PORT`. */
 export type Endpoints = readonly [own: string, peer: string]
