@@ -5,6 +5,7 @@ import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { mutations as explored } from "../../model-check/mutations.ts"
 import { mutations as simulated } from "../../simulation/mutations.ts"
+import { conditions } from "../../vm/mirror/conditions.ts"
 import { files, isCode, read, root, rulesFolder, withoutComments } from "./tree.ts"
 
 /** A longer rule of SPEC.md is split into numbered sentences. */
@@ -89,7 +90,9 @@ describe("SPEC.md", () => {
   })
 
   it("every patch that takes a safety rule out fits the source", () => {
-    const patches = [...simulated, ...explored].flatMap((mutation) => mutation.patches)
+    const patches = [...simulated, ...explored, ...Object.values(conditions)].flatMap(
+      (mutation) => mutation.patches,
+    )
     const stale = patches.filter(
       ({ file, find }) => readFileSync(join(root, file), "utf8").split(find).length !== 2,
     )

@@ -46,7 +46,10 @@ async function prepare(lab: Lab): Promise<void> {
   await lab.onBoth(async (guest) => {
     await installUnit(guest)
     // An emulated machine may need more than half a second to answer DRBD's ping.
-    const input = settings.replace("ping-int 2;", "ping-int 2; ping-timeout 15;")
+    // By default, its first sync would take a quarter of an hour.
+    const input = settings
+      .replace("ping-int 2;", "ping-int 2; ping-timeout 15;")
+      .replace("disk {", "disk { c-plan-ahead 0; resync-rate 200M; c-min-rate 0;")
     await guest.run(`cat >/etc/drbd.d/data.res && mkdir ${dataDirectory} && ${onBoth}\nsync`, { input })
   })
   const fill = `mount /dev/drbd0 /mnt && /lab/writer prepare /mnt && umount /mnt`
