@@ -76,8 +76,7 @@ export function usedMinors(): readonly number[] {
 
 /** What is wrong with the tools or with a loaded module. Spawns no process. */
 export function toolsProblem(): string | undefined {
-  if (!isOnPath("drbdsetup") || !isOnPath("drbdmeta"))
-    return "DRBD's tools are missing: install the package drbd-utils"
+  if (!isOnPath("drbdsetup")) return "DRBD's tools are missing: install the package drbd-utils"
   return versionProblem(loadedVersion())
 }
 
