@@ -193,7 +193,8 @@ it("[CT8] [CT9] a survey finds the volumes of a running stack, and what the file
   expect(survey().refusals).toEqual([
     expect.stringMatching(/stack_pages\/_data, which the file does not mount/),
   ])
-  define({ db: daemon("db", { volumes: [".:/app", ...volumes] }) })
+  const services = { db: daemon("db", { volumes: [".:/app", ...volumes] }) }
+  writeStack(machine, file, { services, volumes: { pages: null } })
   expect(survey().refusals).toEqual([expect.stringContaining(`/srv/stack contains ${file}`)])
 })
 
