@@ -368,6 +368,44 @@ test("a wrong setting of the resource prevents a start, and one of the section c
   expect(machine.disk.notes()).toContainEqual(expect.objectContaining({ effect: "unsafe" }))
 })
 
+test.each([
+  ["", true],
+  ["handlers { before-resync-target /bin/true; }", false],
+])("the status says if no handler takes a snapshot before a resync: %s", async (handlers, isSaid) => {
+  const machine = new Machine(connected)
+  Object.assign(machine, { settings: `${fenced} ${handlers}`, generations: "C0BA" })
+  // The generations are recorded after the notes are set.
+  await expect.poll(() => machine.record("generations"), { timeout: 20_000 }).toContain("AAAA")
+  const texts = machine.disk.notes().map(({ text }) => text)
+  expect(texts.join().includes("no before-resync-target handler")).toBe(isSaid)
+})
+
+test("[DR5] a disk that was rolled back has an epoch again once an operator has it promoted", async () => {
+  const machine = new Machine(follower)
+  machine.generations = "C0BA"
+  await expect.poll(() => machine.record("generations"), { timeout: 20_000 }).toContain("AAAA")
+  Object.assign(machine, { state: alone, generations: "A000" })
+  expect((await machine.disk.position()).epoch).toBe("0")
+  machine.after.connect = connected
+  await machine.disk.promote(rightOf("0.0.1.2"), signal)
+  machine.state = alone
+  expect((await machine.disk.position()).epoch).toBe("0.0.1.2")
+})
+
+test("[DR6] a diverged disk that was promoted by hand is not overwritten", async () => {
+  const machine = new Machine(connected)
+  await machine.disk.waitFor([a2], 0, signal)
+  machine.state = follower
+  await machine.disk.follow(a2, signal)
+  Object.assign(machine, { state: alone, generations: "BA00" })
+  const cancel = new AbortController()
+  const held = machine.disk.rejoin(a2, cancel.signal).catch(() => "held")
+  const advice = () => machine.disk.notes().find(({ topic }) => topic === "rejoin")?.fix
+  await expect.poll(advice, { timeout: 20_000 }).toContain("create-md data")
+  cancel.abort()
+  expect([await held, machine.told.includes("connect --discard-my-data")]).toEqual(["held", false])
+})
+
 test("the status shows the progress of a resync", async () => {
   const machine = new Machine(`${copying}\n\t[=======>....] sync'ed: 43.2% (9/16)M`)
   const text = () => machine.disk.notes().find(({ topic }) => topic === "resync")?.text
