@@ -34,6 +34,8 @@ export const inabilities = [
   "no-route",
   /** A unit pulls in a mount that no stop unmounts. Only an impairment has this cause (SPEC SU8). */
   "unmanaged-mount",
+  /** A container is paused, or fails its own healthcheck. Only an impairment has this cause (SPEC CT10). */
+  "unhealthy-container",
   /** A command, a resource agent or a unit is missing or cannot be run. */
   "no-program",
   /** A configuration file of a resource has an error, so the agent cannot change its settings (SPEC PG31). */

@@ -9,7 +9,7 @@ import type { DriverContext } from "../context.ts"
 import { failureOf } from "../resource.ts"
 import type { ComposeResource } from "./description.ts"
 import { type Container, commandLine, Engine, isInstalled } from "./engine.ts"
-import { containerProcesses } from "./processes.ts"
+import { containerProcesses, isFrozen, thaw } from "./processes.ts"
 import { readRecord, type StackRecord, serviceRecordOf, writeRecord } from "./record.ts"
 
 /** In ms. */
@@ -41,11 +41,17 @@ export class Containers {
   }
 
   /** Asks the kernel. An `unknown` container has started since the engine was last asked. */
-  running(): { readonly own: readonly Container[]; readonly unknown: readonly string[] } {
+  running(): {
+    readonly own: readonly Container[]
+    readonly paused: readonly Container[]
+    readonly unknown: readonly string[]
+  } {
     const { containers, others } = this.#record
-    const ids = [...containerProcesses(this.#config.engine).keys()]
+    const processes = containerProcesses(this.#config.engine)
+    const ids = [...processes.keys()]
     return {
       own: containers.filter(({ id }) => ids.includes(id)),
+      paused: containers.filter(({ id }) => isFrozen(id, processes.get(id) ?? [])),
       unknown: ids.filter((id) => !others.includes(id) && !containers.some((known) => known.id === id)),
     }
   }
@@ -80,6 +86,10 @@ export class Containers {
     const wasStarting = this.#record.phase === "starting"
     if (!wasStarting) this.note({ phase: "stopped" })
     let silence = await failureOf(this.list(share))
+    const paused = this.#record.containers.filter(({ status }) => status === "paused")
+    // If the engine fails to unpause them, the kernel still does.
+    if (silence === undefined && paused.length > 0) await this.#order(["unpause"], paused, share / 2)
+    this.#thaw()
     const byTurn = Map.groupBy(this.#record.containers, (each) => serviceRecordOf(each, this.#record).turn)
     for (const [, together] of [...byTurn].sort(([a], [b]) => a - b)) {
       const longest = Math.max(...together.map((each) => serviceRecordOf(each, this.#record).grace))
@@ -123,6 +133,15 @@ export class Containers {
       this.#context.log(`no container runs, but the engine has not removed them: ${silence}`)
     }
     this.note({ phase: "stopped" })
+  }
+
+  /** A frozen process handles no stop signal, and with cgroup v1 it even survives SIGKILL. */
+  #thaw(): void {
+    const processes = containerProcesses(this.#config.engine)
+    for (const { id, name } of this.#record.containers) {
+      const reason = attempt(() => thaw(id, processes.get(id) ?? []))
+      if (reason !== undefined) this.#context.log(`cannot unpause ${name}: ${reason}`)
+    }
   }
 
   /** As the engine would: the container's first process gets its stop signal. */

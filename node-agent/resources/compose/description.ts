@@ -32,7 +32,7 @@ export const compose = describeKind({
   mayBeCloned: false,
   providesFiles: false,
   needsFiles: true,
-  // A check spawns no process unless a container has started or ended.
+  // A check spawns no process unless a container has started or ended, or its health is due (SPEC CT10).
   monitorInterval: millis(2_000),
   checkTime: ({ monitorTimeout }) => monitorTimeout,
   replicas: undefined,

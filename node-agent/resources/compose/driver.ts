@@ -16,6 +16,7 @@ import { checkStack, hasDrifted, startProblems } from "./check.ts"
 import { Containers, namesOf } from "./containers.ts"
 import type { ComposeResource as ComposeConfig } from "./description.ts"
 import { type Container, commandLine, Engine, isInstalled } from "./engine.ts"
+import { Health } from "./health.ts"
 import { inputsOf } from "./inputs.ts"
 import { readStack } from "./reading.ts"
 import { serviceRecordOf, serviceRecords } from "./record.ts"
@@ -42,6 +43,7 @@ class ComposeResource implements Resource {
   readonly reportsTransitions = true
   readonly #context: DriverContext
   readonly #containers: Containers
+  readonly #health: Health
   readonly #closed = new AbortController()
   /** The last finding that the engine has confirmed, and the containers that ran then. */
   #last: { readonly running: string; readonly finding: Finding } | undefined
@@ -55,6 +57,8 @@ class ComposeResource implements Resource {
     this.config = config
     this.#context = context
     this.#containers = new Containers(config, context)
+    const engine = new Engine(config.engine, config.monitorTimeout, this.#closed.signal)
+    this.#health = new Health(() => engine.containers(config.project))
   }
 
   async start(right: Right, signal: AbortSignal): Promise<void> {
@@ -97,6 +101,7 @@ class ComposeResource implements Resource {
 
   async stop(): Promise<void> {
     this.#last = undefined
+    this.#health.see({ own: [], paused: [] })
     await this.#containers.end(this.config.stopTimeout)
   }
 
@@ -108,7 +113,8 @@ class ComposeResource implements Resource {
     }
     const containers = this.#containers
     const idsOf = (all: readonly Container[]): string => all.map(({ id }) => id).join()
-    const { own, unknown } = containers.running()
+    const { own, paused, unknown } = containers.running()
+    this.#health.see({ own, paused })
     const isUnchanged = this.#last?.running === idsOf(own)
     if (this.#last !== undefined && isUnchanged && unknown.length === 0) return this.#last.finding
     const timeLimit = millis(Math.ceil(this.config.monitorTimeout / 2))
@@ -184,6 +190,8 @@ class ComposeResource implements Resource {
   }
 
   impairment(): Obstacle | undefined {
+    const { problem } = this.#health
+    if (problem !== undefined) return { cause: "unhealthy-container", detail: problem }
     const detail = this.remark()
     return detail === undefined ? undefined : { cause: "invalid-settings", detail }
   }
@@ -215,7 +223,7 @@ class ComposeResource implements Resource {
       this.#problem = reasonOf(cause)
     }
     // An operator who repairs it should soon see the result.
-    if (this.impairment() !== undefined) this.#reviewAt = performance.now() + reviewInterval / 10
+    if (this.remark() !== undefined) this.#reviewAt = performance.now() + reviewInterval / 10
   }
 
   /** JSON is YAML. A start must not pull, because the node would then run another image than its peer. */

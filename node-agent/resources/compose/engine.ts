@@ -38,6 +38,8 @@ export interface Container {
   readonly isOneOff: boolean
   readonly status: string
   readonly exitCode: number
+  /** By its own healthcheck. One that has no result yet counts as passing. */
+  readonly health: "unchecked" | "passing" | "failing"
   /** Whether the engine would start it by itself. */
   readonly hasRestartPolicy: boolean
   readonly stopSignal: string | number
@@ -141,13 +143,21 @@ const label = "com.docker.compose"
 const strings = v.nullish(v.array(v.string()))
 const table = v.nullish(v.record(v.string(), v.unknown()))
 
+const healthSchema = v.nullish(v.object({ Status: v.optional(v.string()) }))
 const containerSchema = v.object({
   Id: v.string(),
   Name: v.string(),
   Image: v.string(),
-  State: v.object({ Status: v.string(), ExitCode: v.number() }),
+  // Older versions of podman say `Healthcheck`.
+  State: v.object({
+    Status: v.string(),
+    ExitCode: v.number(),
+    Health: healthSchema,
+    Healthcheck: healthSchema,
+  }),
   Config: v.object({
     Labels: v.record(v.string(), v.string()),
+    Healthcheck: v.nullish(v.object({ Test: strings })),
     StopSignal: v.nullish(v.union([v.string(), v.number()])),
   }),
   HostConfig: v.object({ RestartPolicy: v.nullish(v.object({ Name: v.string() })) }),
@@ -166,11 +176,20 @@ function containerOf(found: v.InferOutput<typeof containerSchema>): Container {
     isOneOff: labels[`${label}.oneoff`] === "True",
     status: found.State.Status,
     exitCode: found.State.ExitCode,
+    health: healthOf(found),
     hasRestartPolicy: !["", "no"].includes(found.HostConfig.RestartPolicy?.Name ?? ""),
     stopSignal: StopSignal || "SIGTERM",
     image: found.Image.replace("sha256:", ""),
     writable: (found.Mounts ?? []).flatMap(({ RW, Source }) => (RW && Source.startsWith("/") ? Source : [])),
   }
+}
+
+function healthOf({ State, Config }: v.InferOutput<typeof containerSchema>): Container["health"] {
+  const [test = "NONE"] = Config.Healthcheck?.Test ?? []
+  if (test.toUpperCase() === "NONE") return "unchecked"
+  // Docker calls every paused container unhealthy.
+  const isFailing = (State.Health ?? State.Healthcheck)?.Status === "unhealthy" && State.Status !== "paused"
+  return isFailing ? "failing" : "passing"
 }
 
 const imageSchema = v.object({

@@ -2,8 +2,11 @@
  * Finds the processes of containers without their engine, which may be dead or hang (SPEC CT4). Both engines
  * name a container's control group after its id.
  */
+import { writeFileSync } from "node:fs"
+import { join } from "node:path"
 import { listOptional, readOptional } from "../../host/kernel/optional-files.ts"
 import { type ProcessStat, readStat } from "../../host/programs/processes.ts"
+import { controlGroups as root } from "../systemd/control-group.ts"
 import type { EngineName } from "./description.ts"
 
 /** With systemd's names, and with the engine's own. podman's monitor is in `libpod-conmon-ID`. */
@@ -22,6 +25,34 @@ export function containerProcesses(engine: EngineName): ReadonlyMap<string, read
       found.set(id, [...(found.get(id) ?? []), stat])
   }
   return found
+}
+
+/** With cgroup v2 and v1. crun keeps the processes in a subgroup, and freezes only that. */
+const freezers = [
+  { hierarchy: "", file: "cgroup.freeze", frozen: "1", thawed: "0" },
+  { hierarchy: "freezer", file: "freezer.state", frozen: "FROZEN", thawed: "THAWED" },
+].flatMap((freezer) => [freezer, { ...freezer, file: `container/${freezer.file}` }])
+
+/** Takes the id of a container, and its processes. */
+export function isFrozen(id: string, processes: readonly ProcessStat[]): boolean {
+  return activeFreezers(id, processes).length > 0
+}
+
+export function thaw(id: string, processes: readonly ProcessStat[]): void {
+  for (const { path, thawed } of activeFreezers(id, processes)) writeFileSync(path, thawed)
+}
+
+function activeFreezers(
+  id: string,
+  [first]: readonly ProcessStat[],
+): readonly { readonly path: string; readonly thawed: string }[] {
+  const lines = first && readOptional(`/proc/${first.pid}/cgroup`)
+  const group = new RegExp(`/.*?${id}[^/\\n]*`).exec(lines ?? "")?.[0]
+  if (group === undefined) return []
+  return freezers.flatMap(({ hierarchy, file, frozen, thawed }) => {
+    const path = join(root, hierarchy, group, file)
+    return readOptional(path)?.trim() === frozen ? { path, thawed } : []
+  })
 }
 
 export function hasRootlessContainers(): boolean {

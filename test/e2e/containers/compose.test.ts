@@ -125,6 +125,42 @@ it("[CT2] a start repeats a container that has a restart policy, and fails for o
   expect([await call("start"), sleepers()]).toEqual(["ok", 1])
 })
 
+/** What `podman pause` does, which refuses containers whose control groups it has not made. */
+function setFrozen(name: string, value: 0 | 1): void {
+  const id = shell(`podman inspect --format '{{.Id}}' ${name}`)
+  shell(`echo ${value} >${controlGroup}/podman-a1/libpod-${id}/cgroup.freeze`)
+}
+
+async function impairment(): Promise<string> {
+  expect(await call("monitor")).toBe("running")
+  return await call("impairment")
+}
+
+it("[CT3] [CT10] a paused container is reported, and stops cleanly, both without the engine", async () => {
+  define({ db: daemon("db") })
+  expect([await call("start"), await impairment()]).toEqual(["ok", "ok"])
+  setFrozen("stack_db_1", 1)
+  expect.soft(await impairment()).toBe("the container stack_db_1 is paused")
+  setFrozen("stack_db_1", 0)
+  expect(await impairment()).toBe("ok")
+  setFrozen("stack_db_1", 1)
+  shell("touch /run/podman.dead")
+  expect.soft(await impairment()).toBe("the container stack_db_1 is paused")
+  expect([await call("stop"), shell("cat /srv/stack/data/stopped")]).toEqual(["ok", "db"])
+})
+
+it("[CT10] an unhealthy container keeps running, and is reported until it recovers", async () => {
+  // The machine has no systemd, whose timers would run the healthcheck.
+  const healthcheck = { test: "test -e /data/well", interval: "disable", retries: 1 }
+  define({ db: daemon("db", { healthcheck }) })
+  expect(await call("start")).toBe("ok")
+  const patience = { timeout: 60_000, interval: 1_000 }
+  shell("podman healthcheck run stack_db_1 || true")
+  await expect.poll(impairment, patience).toBe("the container stack_db_1 is unhealthy")
+  shell("touch /srv/stack/data/well; podman healthcheck run stack_db_1")
+  await expect.poll(impairment, patience).toBe("ok")
+})
+
 it.each(["dead", "hangs"])(
   "[CT4] a new control process stops them without the file, if podman is %s",
   async (fault) => {

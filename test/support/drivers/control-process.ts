@@ -16,7 +16,7 @@ export interface Request {
   readonly service: string
   readonly config: ResourceConfig
   readonly hasReplicas: boolean
-  readonly verb: "start" | "stop" | "monitor" | "obstacle"
+  readonly verb: "start" | "stop" | "monitor" | "obstacle" | "impairment"
   /** Goes through the runner's verification. `skipped` also replaces the driver's verb by a false success. */
   readonly verified?: "real" | "skipped"
   readonly epoch: string
@@ -55,6 +55,7 @@ function create({ service, config, hasReplicas }: Request): Resource {
 
 async function call(resource: Resource, { verb, epoch, right, cancelAfter }: Request): Promise<string> {
   if (verb === "obstacle") return (await resource.obstacle())?.detail ?? "ok"
+  if (verb === "impairment") return resource.impairment?.()?.detail ?? "ok"
   if (verb === "monitor") {
     const finding = await resource.monitor(epoch).catch(failedCheck)
     return "reason" in finding ? `${finding.kind}: ${finding.reason}` : finding.kind

@@ -177,6 +177,11 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
     advice:
       "Unmount it on the standbys, and add the mount unit to the service, before the unit that needs it.",
   },
+  "unhealthy-container": {
+    means: "A container is paused, or fails its own healthcheck. The cluster does not restart it for that.",
+    advice:
+      "Unpause the container, or read its healthcheck's output with `docker inspect` or `podman inspect`.",
+  },
   "no-program": {
     means: "A program, agent or unit of the service is missing, or cannot be run.",
     advice: "Install or repair it on the node, or correct its path in cluster.toml.",
