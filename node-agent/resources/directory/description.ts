@@ -1,7 +1,7 @@
 /** Directories that follow their service: DRBD mirrors an image file between two nodes (SPEC MD). */
 import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
 import { list, optional, refuse, required } from "../../../protocol/configuration/schema.ts"
-import { dataPath, integer, plainName } from "../../../protocol/configuration/values.ts"
+import { dataPath, integer, pattern, plainName } from "../../../protocol/configuration/values.ts"
 import { millis } from "../../../protocol/units.ts"
 
 export type DirectoryResource = ConfigOf<typeof directory>
@@ -11,6 +11,14 @@ export const imagesParent = "/var/lib/quorumbeat-mirrors"
 
 /** In MB. DRBD's metadata is made for the largest size, so that growing moves nothing. */
 export const imageSizes = { min: 32, max: 1_000_000 }
+
+/** Each node runs one lookup a minute for each owner. */
+export const ownersMax = 32
+
+const owner = pattern(
+  /^(user|group):[^:\p{Cc}]{1,256}:\d{1,10}$/u,
+  "user:NAME:NUMBER or group:NAME:NUMBER, for example user:mysql:105",
+)
 
 /** The machine or the agent needs these on both nodes. */
 const systemPaths = [
@@ -57,6 +65,12 @@ export const directory = describeKind({
       plainName,
       "Node whose files are copied into the image at the first start.",
       "the only node that has files",
+    ).with({ liveSince: 6 }),
+    owners: optional(
+      "owners",
+      list("users and groups", { min: 1, max: ownersMax }, () => owner),
+      "Owners of the files, such as `user:mysql:105` or `group:mysql:112`. A node that has other numbers reports it.",
+      "nothing is compared",
     ).with({ liveSince: 6 }),
   },
   since: 6,

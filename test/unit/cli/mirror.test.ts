@@ -157,6 +157,21 @@ describe("a new mirror", () => {
     expect((await plan(machines, { isOfContainers: true })).source).toBe("a1")
   })
 
+  it("[MD8] records each owner but root once, in a key that changes without a stop", async () => {
+    const owners = [
+      { database: "passwd", name: "root", id: 0 },
+      { database: "passwd", name: "mysql", id: 105 },
+      { database: "group", name: "domain users", id: 105 },
+    ] as const
+    const machines = { a1: { ...filled, owners } }
+    const { service, text, next } = added(await plan(machines, { paths: [path, "/srv/more"] }))
+    expect(mirrorOf(service)?.owners).toEqual(["group:domain users:105", "user:mysql:105"])
+    const renumbered = read(text.replace("mysql:105", "mysql:900"))
+    expect(configChange(next, renumbered, kinds).replacedServices).toEqual([])
+    expect(() => readPlan(text.replace("mysql:105", "mysql"), "shop")).toThrow("user:NAME:NUMBER")
+    expect((await plan(machines, { isOfContainers: true })).resource.owners).toBeUndefined()
+  })
+
   it("needs a choice of two nodes in a larger cluster", async () => {
     const active = read(fileOf(3))
     await expect(plan({}, {}, { active })).rejects.toThrow("--nodes a1,a2")

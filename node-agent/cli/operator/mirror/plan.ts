@@ -6,8 +6,15 @@ import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { declaredPorts } from "../../../control/clients/doors.ts"
 import { type CommandFailure, failure, print, usageFailure } from "../../../host/output.ts"
-import { imageSizes, imagesParent, overlap, pathProblem } from "../../../resources/directory/description.ts"
+import {
+  imageSizes,
+  imagesParent,
+  overlap,
+  ownersMax,
+  pathProblem,
+} from "../../../resources/directory/description.ts"
 import { mirrorKind, mirrorOf } from "../../../resources/directory/mirror-of.ts"
+import { ownerEntries, ownerMismatches, ownersManual } from "../../../resources/directory/owners.ts"
 import type { MirrorAnswer, MirrorRequest } from "../../../resources/directory/questions.ts"
 import type { MachineSurvey, PathSurvey } from "../../../resources/directory/survey.ts"
 import { kindOf } from "../../../resources/kinds.ts"
@@ -82,7 +89,7 @@ export function existingMirror(
 ): Mirror | undefined {
   const mirror = mirrorOf(service)
   if (mirror === undefined) return undefined
-  const { name, images, port, minor, source, size, startTimeout, stopTimeout } = mirror
+  const { name, images, port, minor, source, owners, size, startTimeout, stopTimeout } = mirror
   const nodes = service.nodes.flatMap((id) => active.nodes.find((node) => node.id === id)?.name ?? [])
   const isSamePair = wanted.nodes?.every((node) => nodes.includes(node)) ?? true
   return {
@@ -99,6 +106,7 @@ export function existingMirror(
       port,
       minor,
       source: source && (wanted.source ?? source),
+      owners,
       start_timeout_ms: startTimeout,
       stop_timeout_ms: stopTimeout,
     },
@@ -125,6 +133,7 @@ export async function planMirror(wanted: WantedMirror, around: Surroundings): Pr
   const { megabytes, entries } = totalOf(source)
   const size = sizeFor(source, wanted)
   const time = copyTime.base + megabytes * copyTime.perMegabyte + entries * copyTime.perEntry
+  const owners = wanted.isOfContainers ? [] : ownersOf(source).slice(0, ownersMax)
   const place = freePlace(name, holdings, around.active)
   return {
     nodes: [source.node, other],
@@ -144,6 +153,7 @@ export async function planMirror(wanted: WantedMirror, around: Surroundings): Pr
       port: place.port,
       minor: place.minor,
       source: source.node,
+      owners: owners.length > 0 ? owners : undefined,
       start_timeout_ms: Math.min(time, bounds.resourceTimeout),
     },
   }
@@ -250,6 +260,10 @@ async function sourceOf(
   )
 }
 
+function ownersOf({ paths }: Holding): readonly string[] {
+  return ownerEntries(paths.flatMap(({ owners }) => owners))
+}
+
 /** A file system stores numbers, so the program could not open its files on a node that has other ones. */
 async function refuseOtherOwners(
   source: Holding,
@@ -257,22 +271,14 @@ async function refuseOtherOwners(
   wanted: WantedMirror,
   around: Surroundings,
 ): Promise<void> {
-  const all = source.paths.flatMap(({ owners }) => owners)
-  const owners = new Map(all.map((owner) => [`${owner.database} ${owner.name}`, owner]))
-  const lines: string[] = []
-  for (const { database, name, id } of owners.values()) {
-    const there = (await answerOf(other, { verb: "id", database, name }, wanted, around)).id
-    if (there === id) continue
-    const [word, change] = database === "passwd" ? ["user", "usermod -u"] : ["group", "groupmod -g"]
-    lines.push(
-      there === undefined
-        ? `  ${word} ${name} is ${id} on ${source.node}, and does not exist on ${other}`
-        : `  ${word} ${name} is ${id} on ${source.node}, and ${there} on ${other} (${change} ${id} ${name})`,
-    )
-  }
-  if (lines.length === 0) return
-  const advice =
-    "Give them the same numbers on both nodes: see docs/how-to/set-up/mirrored-directories.md#owners"
+  const mismatches = await ownerMismatches(
+    ownersOf(source),
+    async (owner) => (await answerOf(other, { verb: "id", ...owner }, wanted, around)).id,
+    { files: `on ${source.node}`, node: `on ${other}` },
+  )
+  if (mismatches.length === 0) return
+  const lines = mismatches.map(({ text, command }) => `  ${text} (${command})`)
+  const advice = `Give them the same numbers on both nodes: see ${ownersManual}`
   throw refusal(wanted.name, [`its files would have other owners on ${other}:`, ...lines, advice].join("\n"))
 }
 
