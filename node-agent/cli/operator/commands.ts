@@ -94,7 +94,7 @@ and says where the service runs. A move to another site takes the ticket and its
       about: `Continues with the data of NODE, although it lacks acknowledged writes: after the loss of all in-sync replicas, or
 after a point-in-time restore. First shows where each copy ends. A node without usable data is refused.`,
       words: ["SERVICE", "NODE"],
-      options: { create: { about: "for PostgreSQL, if NODE has no data: start with an empty database" } },
+      options: { create: { about: "if NODE has no data: start with an empty database, or a new mirror" } },
       risk: ([name, target]) => `acknowledged writes to ${name} that ${target} does not have will be lost`,
       async command([name, target], fetch, { create, "runtime-dir": directory }) {
         const status = await fetch()

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { replicaRoleOf } from "../../../node-agent/control/health/paths.ts"
 import { type InstanceNote, startTopics } from "../../../node-agent/core/step/replica.ts"
-import { contains } from "../../../node-agent/simulation/replicas/writes.ts"
+import { contains, written } from "../../../node-agent/simulation/replicas/writes.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId } from "../../../protocol/units.ts"
@@ -199,6 +199,30 @@ test("[RS17] a disk that was made usable by hand needs no --create", () => {
   expect(world.runUntil(() => isActive(world, 2), 60_000)).toBe(false)
   instance(world, 2).data = data
   acceptLoss(world, 2)
+  expect(world.runUntil(() => isActive(world, 2), 10_000)).toBe(true)
+})
+
+test.each(["before", "after"])("[MD9] a new image that is reported %s the command needs --create", (when) => {
+  const config = calmConfigOf("1x2")
+  const mirror = { kind: "directory", paths: ["/srv/data"], images: "/images" }
+  const services = config.services.map((each) => ({
+    ...each,
+    resources: [{ ...each.resources[0], ...mirror }],
+  }))
+  const world = pair({ ...config, services } as unknown as ClusterConfig)
+  world.powerOff(1)
+  world.revert({ ...world.snapshot(2, ledger), data: written(undefined, "0") }, "data")
+  const carryOut = world.replicas.carryOut.bind(world.replicas)
+  world.replicas.carryOut = (host, effect) => {
+    if (when === "before" || effect.order.kind !== "tell-position") carryOut(host, effect)
+  }
+  world.start(2)
+  world.run(60_000)
+  world.replicas.carryOut = carryOut
+  acceptLoss(world, 2)
+  expect(world.runUntil(() => isActive(world, 2), 10_000)).toBe(false)
+  if (when === "before") expect(world.answers.at(-1)?.result.message).toContain("n2 has a new image")
+  world.command(2, { kind: "service-accept-loss", service: ledger, node: nodeId(2), create: true })
   expect(world.runUntil(() => isActive(world, 2), 10_000)).toBe(true)
 })
 

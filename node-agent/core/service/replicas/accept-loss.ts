@@ -27,6 +27,7 @@ import { isWithoutTicket, newestSet, siteOf, sitesReporting } from "../../ticket
 import type { Reason } from "../coordinator/reasons.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { dataComparedOn, positionOf } from "./candidates.ts"
+import { isNewImage } from "./data-checks.ts"
 import { highestMark } from "./marks.ts"
 import { isEmpty } from "./set-scope.ts"
 import { currentAssignment, noSet } from "./sets.ts"
@@ -77,6 +78,11 @@ export function lossNow(
       `${nameOf(node, inSyncMember)} was in sync after ${name} had dropped out; choose that node, or stop its agent first`,
     )
   const position = view && record && positionOf(node, { service, record, view }, command.node)
+  if (position !== undefined && isNewImage(node, service, position) && create !== true && ifComplete !== true)
+    return refused(
+      "unable",
+      `${name} has a new image without the mirror's data; choose another node, or add --create to start with the files in its plain directories`,
+    )
   // A replicated disk (DRBD) is exempt from the next check. The cluster never creates one empty, and an
   // operator may have declared it up to date since the node reported its position (how far its data goes).
   const [first] = service.resources

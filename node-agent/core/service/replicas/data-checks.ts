@@ -119,6 +119,20 @@ export function neededToPromote(
 
 const anyData: Position = { epoch: "0", offset: 1 }
 
+/**
+ * Whether a promotion would fill a new image with the node's own files (SPEC MD9). A disk that has data
+ * directories is an image that the agent makes.
+ */
+export function isNewImage(
+  { kinds }: ServiceState,
+  { resources: [first] }: ServiceConfig,
+  position: Position,
+): boolean {
+  if (first === undefined || comparePositions(position, anyData) !== 0) return false
+  const kind = kindNamedBy(first, kinds)
+  return kind?.replicas?.isDisk(first) === true && kind.dataDirectories(first).length > 0
+}
+
 /** Sets must fit into datagrams. */
 const forksMax = 3
 
