@@ -28,6 +28,7 @@ import {
   storageProblem,
 } from "./image.ts"
 import { Mounts } from "./mounts.ts"
+import { OwnerWatch } from "./owners.ts"
 import { cover, giveBack, hasFiles, takeIn } from "./paths.ts"
 import {
   installHelper,
@@ -49,6 +50,7 @@ export class Mirror extends DrbdReplica {
   readonly #name: string
   readonly #image: Image
   readonly #mounts: Mounts
+  readonly #owners = new OwnerWatch()
   /** Only on the primary. */
   #stamper: Stamper | undefined
   /** In MB: the size of the device when the file system was last made to fill it. */
@@ -207,7 +209,8 @@ export class Mirror extends DrbdReplica {
   }
 
   async #chores(state: DiskState): Promise<void> {
-    const { minor, paths } = this.#config
+    const { minor, paths, owners } = this.#config
+    this.shown.set("owners", this.#owners.note(owners))
     if (state.isReceiving)
       await this.#noting("originals", "its own files are not set aside", async () => {
         for (const path of paths) await cover(path)

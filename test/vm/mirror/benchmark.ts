@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import { type Guest, slowness } from "./guest.ts"
 import type { Lab } from "./lab.ts"
-import { addLedgerService, dataDirectory, Ledger } from "./ledger.ts"
+import { dataDirectory, Ledger } from "./ledger.ts"
 import { pacemakerSettled, startPacemaker } from "./pacemaker.ts"
 import type { MirroredService } from "./service.ts"
 
@@ -34,11 +34,13 @@ export async function measureCommits(service: MirroredService, say: (text: strin
   if (!(ratio <= target)) throw new Error(`a commit costs more than ${target} times as much`)
 }
 
-export async function measureFailovers(lab: Lab, say: (text: string) => void): Promise<void> {
-  const fresh = await lab.save()
-  const service = await addLedgerService(lab)
+export async function measureFailovers(service: MirroredService, say: (text: string) => void): Promise<void> {
+  const { lab } = service
   say(`     without writes, Quorumbeat: ${await timeFailovers(lab, () => service.settled())}`)
-  await lab.restore(fresh)
+  await lab.onBoth((guest) => guest.boot())
+}
+
+export async function measurePacemaker(lab: Lab, say: (text: string) => void): Promise<void> {
   await startPacemaker(lab)
   say(`     without writes, Pacemaker:  ${await timeFailovers(lab, () => pacemakerSettled(lab))}`)
 }

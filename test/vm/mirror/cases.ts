@@ -1,44 +1,50 @@
 /** The cases that prove mirrored directories and operators' own DRBD devices, by their names for `npm run test:vm`. */
 
-import { measureCommits, measureFailovers } from "./benchmark.ts"
+import { measureCommits, measureFailovers, measurePacemaker } from "./benchmark.ts"
 import { conditions, removeCondition } from "./conditions.ts"
-import type { Kernel } from "./debian.ts"
 import type { Lab } from "./lab.ts"
-import { addLedgerService } from "./ledger.ts"
 import { carryOut, tasks } from "./lifecycle.ts"
 import { revertOwnDevice, runOwnDevice } from "./own-device.ts"
 import { followTutorial, mirrorCompose, mirrorSqlite } from "./programs.ts"
 import { type RunPlan, runFaults } from "./seeded-run.ts"
+import type { MirroredService } from "./service.ts"
 
 export interface Setting {
   readonly say: (text: string) => void
   readonly plan: RunPlan
-  readonly kernel: Kernel
 }
 
-/** Gets a healthy pair without services, and throws if it fails. */
-type Case = (lab: Lab, setting: Setting) => Promise<void>
+/** A case gets a healthy pair, and throws if it fails. */
+export type Case =
+  /** The pair has no service. */
+  | { readonly kind: "pair"; readonly run: (lab: Lab, setting: Setting) => Promise<void> }
+  /** The pair runs the ledger's service. After a case that `keeps` it intact, the next one needs no boot. */
+  | {
+      readonly kind: "keeps" | "spoils"
+      readonly run: (service: MirroredService, setting: Setting) => Promise<void>
+    }
 
 export const mirrorCases: Readonly<Record<string, Case>> = {
-  drbd: (lab, { say }) => runOwnDevice(lab, say),
-  "drbd/reverted": (lab, { say }) => revertOwnDevice(lab, say),
-  "mirror/sqlite": mirrorSqlite,
-  "mirror/tutorial": followTutorial,
-  "mirror/podman": (lab) => mirrorCompose(lab, "podman"),
-  "mirror/docker": (lab) => mirrorCompose(lab, "docker"),
+  drbd: { kind: "pair", run: (lab, { say }) => runOwnDevice(lab, say) },
+  "drbd/reverted": { kind: "pair", run: (lab, { say }) => revertOwnDevice(lab, say) },
+  "mirror/sqlite": { kind: "pair", run: mirrorSqlite },
+  "mirror/tutorial": { kind: "pair", run: followTutorial },
+  "mirror/podman": { kind: "pair", run: (lab) => mirrorCompose(lab, "podman") },
+  "mirror/docker": { kind: "pair", run: (lab) => mirrorCompose(lab, "docker") },
+  "mirror/pacemaker-time": { kind: "pair", run: (lab, { say }) => measurePacemaker(lab, say) },
+  "mirror/failover-time": { kind: "keeps", run: (service, { say }) => measureFailovers(service, say) },
+  "mirror/commit-cost": { kind: "keeps", run: (service, { say }) => measureCommits(service, say) },
+  "mirror/faults": { kind: "keeps", run: (service, { plan, say }) => runFaults(service, plan, say) },
   ...Object.fromEntries(
     Object.entries(tasks).map(([name, task]): [string, Case] => [
       `mirror/${name}`,
-      async (lab) => carryOut(await addLedgerService(lab), task),
+      { kind: task === tasks.removal ? "spoils" : "keeps", run: (service) => carryOut(service, task) },
     ]),
   ),
-  "mirror/commit-cost": async (lab, { say }) => measureCommits(await addLedgerService(lab), say),
-  "mirror/failover-time": (lab, { say }) => measureFailovers(lab, say),
   ...Object.fromEntries(
     Object.entries(conditions).map(([name, condition]): [string, Case] => [
       `mirror/without-${name}`,
-      async (lab, { say }) => removeCondition(await addLedgerService(lab), condition, say),
+      { kind: "spoils", run: (service, { say }) => removeCondition(service, condition, say) },
     ]),
   ),
-  "mirror/faults": async (lab, { plan, say }) => runFaults(await addLedgerService(lab), plan, say),
 }

@@ -76,7 +76,10 @@ export async function removeCondition(
   })
   removeWorkplace(patched)
   await service.lab.onBoth((guest) =>
-    guest.run("tar -x -C /usr/lib/quorumbeat && sync && systemctl restart quorumbeat", { input }),
+    guest.run(
+      "systemctl stop quorumbeat; tar -x -C /usr/lib/quorumbeat && sync && systemctl start quorumbeat",
+      { input },
+    ),
   )
   const { kinds, choices } = condition
   try {

@@ -17,7 +17,8 @@ for unit in getty.target systemd-logind.service systemd-user-sessions.service sy
   systemd-hwdb-update.service systemd-journal-catalog-update.service systemd-update-done.service ldconfig.service \
   systemd-machine-id-commit.service systemd-remount-fs.service systemd-udev-load-credentials.service \
   systemd-tmpfiles-setup-dev-early.service systemd-udev-trigger.service systemd-sysctl.service \
-  quorumbeat-gate-watcher.service; do
+  kmod-static-nodes.service systemd-tmpfiles-setup-dev.service systemd-modules-load.service tmp.mount \
+  run-lock.mount quorumbeat-gate-watcher.service; do
   ln -sf /dev/null $units/$unit
 done
 rm -f usr/lib/systemd/system/multi-user.target.wants/dbus.service
@@ -33,22 +34,25 @@ Before=sysinit.target
 [Service]
 Environment=HOME=/root NODE_COMPILE_CACHE=/var/cache/node
 WorkingDirectory=/root
-ExecStartPre=/lab/network.sh
+ExecStartPre=/lab/prepare.sh
 ExecStart=/lab/commands /dev/vport0p1
 OOMScoreAdjust=-1000
 OOMPolicy=continue
 KillMode=process
 END
-cat >lab/network.sh <<'END'
+cat >lab/prepare.sh <<'END'
 #!/bin/busybox sh
 read -r name </proc/sys/kernel/hostname
 ip address add "10.0.0.${name#a}/24" dev eth0
 ip link set eth0 up
 ip route add default via 10.0.0.254
+# The masked units would make these.
+mkdir -p /run/lock
+mknod /dev/loop-control c 10 237
 # The emulator can keep its translations of a library only if that is always at the same address.
-/sbin/sysctl -q kernel.randomize_va_space=0
+echo 0 >/proc/sys/kernel/randomize_va_space
 END
-chmod +x lab/network.sh
+chmod +x lab/prepare.sh
 
 printf '[Manager]\nDefaultTimeoutStartSec=5min\nDefaultEnvironment=NODE_COMPILE_CACHE=/var/cache/node\n' >etc/systemd/system.conf
 printf '[Journal]\nStorage=volatile\nReadKMsg=no\nForwardToConsole=yes\nTTYPath=/dev/hvc0\n' >etc/systemd/journald.conf
@@ -58,6 +62,9 @@ printf '127.0.0.1 localhost\n10.0.0.1 a1\n10.0.0.2 a2\n' >etc/hosts
 echo 'QUORUMBEAT_OPTIONS="--scheduling none"' >etc/default/quorumbeat
 mkdir $units/quorumbeat.service.d
 printf '[Service]\nNice=-5\n' >$units/quorumbeat.service.d/priority.conf
+# Node saves its compiled code when it exits, which the agent's processes never do before a power cut.
+echo 'setTimeout(require("module").flushCompileCache, 3000).unref()' >lab/save-code.cjs
+printf '[Service]\nEnvironment=NODE_OPTIONS=--require=/lab/save-code.cjs\n' >$units/quorumbeat.service.d/code.conf
 : >etc/resolv.conf
 : >etc/machine-id
 rm -f var/lib/dbus/machine-id

@@ -3,6 +3,7 @@
  * Commands go over a serial port (commands.c), so they also reach a guest without a network. Its log has the kernel's
  * messages, the journal and each command, with the host's time.
  */
+import { execFileSync } from "node:child_process"
 import { appendFileSync, readFileSync, statSync } from "node:fs"
 import { createServer, type Socket } from "node:net"
 import { join } from "node:path"
@@ -37,7 +38,7 @@ export interface Snapshot {
 export type Cable = "plugged" | "pulled" | "silent"
 
 /** In ms, for a command or a condition, in software emulation on a busy machine. */
-export const patience = 300_000
+export const patience = 420_000
 /**
  * The guests' clocks run this many times slower than the host's, so an emulated processor seems as many times faster.
  * Otherwise the agent's fixed periods and time limits leave it no time for work.
@@ -51,6 +52,8 @@ const kernelOptions = [
   ...[
     "init_on_alloc=0 audit=0 apparmor=0 lsm=capability noautogroup transparent_hugepage=never systemd.show_status=no",
   ],
+  // These only shorten the boot.
+  "acpi=off rodata=off nowatchdog initcall_blacklist=trace_eval_init,tracer_init_tracefs,init_kprobe_trace,i8042_init",
 ]
 
 export class Guest {
@@ -78,6 +81,16 @@ export class Guest {
     this.logFile = this.#path("log")
     this.disk = new CachedDisk(this.#path("root"), statSync(files.root).size, files.root)
     this.spare = new CachedDisk(this.#path("spare"), spareBytes)
+    const slowClock = join(import.meta.dirname, "slow-clock.c")
+    execFileSync("cc", [
+      "-O2",
+      "-shared",
+      "-fPIC",
+      `-DSLOWNESS=${slowness}`,
+      "-o",
+      this.#path("clock.so"),
+      slowClock,
+    ])
     this.#listen("console", async (reader) => this.log(stripVTControlCharacters(await reader.line())))
     this.#listen("reports", async (reader) => {
       const line = await reader.line()
@@ -99,7 +112,7 @@ export class Guest {
   async boot(): Promise<void> {
     if (this.isOn) return
     this.log("LAB power on")
-    const program = ["qemu-system-x86_64", ...this.#hardware()]
+    const program = ["env", `LD_PRELOAD=${this.#path("clock.so")}`, "qemu-system-x86_64", ...this.#hardware()]
     this.#process = new Child({ name: this.name, program, logFile: this.logFile })
     void this.#process.ended.then(() => this.#abandonCommands())
     const { status } = await this.#answer(0, "its boot", patience)

@@ -109,7 +109,13 @@ export class Lab {
   async healthy(limit = patience): Promise<void> {
     // A check takes processor time from an agent that is starting.
     const check = "[ -S /run/quorumbeat/agent.sock ] && quorumbeat check"
-    for (const guest of this.guests) await guest.until("is healthy", check, limit)
+    await this.setClocks()
+    await this.onBoth((guest) => guest.until("is healthy", check, limit))
+  }
+
+  /** Does the work of a time daemon. A guest's clock is right at its boot, and falls behind from then on. */
+  async setClocks(): Promise<void> {
+    await this.onBoth((guest) => guest.attempt(`date --set=@${Date.now() / 1000}`, { isQuiet: true }))
   }
 
   /** Adds what explains a failure to the guests' logs. */

@@ -24,6 +24,9 @@ interface Counter {
 
 const unit = `[Service]\nExecStart=/lab/writer serve ${dataDirectory}\n`
 
+/** Several ledgers may follow each other on the same data, so none begins again with 1. */
+let lastNumber = 0
+
 export async function installUnit(guest: Guest): Promise<void> {
   await guest.run("cat >/etc/systemd/system/writer.service; sync", { input: unit })
 }
@@ -132,14 +135,14 @@ export class Ledger {
 
   /** Each number is sent once, whether or not it is answered. */
   async #write(): Promise<void> {
-    for (let number = 1; !this.#isClosed; await sleep(100)) {
+    for (; !this.#isClosed; await sleep(100)) {
       const socket = createConnection(7000, virtualIp).on("error", () => undefined)
       socket.on("close", () => socket.emit("error", new Error("closed")))
       try {
         await once(socket, "connect", { signal: AbortSignal.timeout(500) })
         for (; !this.#isClosed; await sleep(300)) {
           const request = Buffer.alloc(8)
-          request.writeUInt32LE(number++)
+          request.writeUInt32LE(++lastNumber)
           socket.write(request)
           const [answer] = await once(socket, "data", { signal: AbortSignal.timeout(4_000) })
           this.answered.set(answer.readUInt32LE(), now())

@@ -17,10 +17,10 @@ interface Pair {
 type Task = (pair: Pair) => Promise<void>
 
 export const tasks = {
-  growing: grow,
   "reverted-standby": ({ lab, ledger, standby }) => revert(lab, ledger, standby),
   "reverted-primary": ({ lab, ledger, primary }) => revert(lab, ledger, primary),
   "replaced-node": replace,
+  growing: grow,
   removal: remove,
 } satisfies Record<string, Task>
 
@@ -77,7 +77,7 @@ async function replace({ lab, service, ledger, primary, standby }: Pair): Promis
   await primary.revert()
   await Promise.all([primary.boot(), ledger.served(standby)])
   await installUnit(primary)
-  await primary.run(`date --set=@${await standby.run("date +%s")}`)
+  await lab.setClocks()
   const invitation = await standby.run(`quorumbeat invite --replace ${primary.name} --yes`)
   await primary.run(`${/quorumbeat join \S+/.exec(invitation)?.[0]} && systemctl start quorumbeat`)
   await service.settled()

@@ -1,16 +1,18 @@
 /**
  * The cases of `npm run test:vm -- mirror`, which starts this program in namespaces of its own. Each case gets the
- * README's pair, freshly formed, on each kernel. The logs of a failure are kept.
+ * README's pair on each kernel. The logs of a failure are kept.
  */
 import { mkdirSync, renameSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
 import { reasonOf } from "../../../protocol/result.ts"
+import { now } from "../../support/cluster/waiting.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { mirrorCases } from "./cases.ts"
-import { type Kernel, kernels } from "./debian.ts"
+import { fetchKernelOf, type Kernel, kernels, versionOf } from "./debian.ts"
 import { type FaultKind, faults } from "./faults.ts"
 import { Lab } from "./lab.ts"
+import { Stage } from "./stage.ts"
 
 const text = { type: "string" } as const
 const { values, positionals } = parseArgs({
@@ -54,24 +56,28 @@ let wrong = 0
 try {
   await lab.form()
   const formed = await lab.save()
-  for (const kernel of chosenKernels)
-    for (const name of positionals) {
-      lab.useKernel(kernel)
-      if (!lab.a1.isOn) await lab.restore(formed)
+  for (const kernel of chosenKernels) {
+    lab.useKernel(kernel)
+    const stage = new Stage(lab, formed)
+    for (const [name, mirrorCase] of Object.entries(mirrorCases)) {
+      if (!positionals.includes(name)) continue
+      const from = now()
       try {
-        await lab.healthy()
-        await mirrorCases[name]?.(lab, { say, plan, kernel })
-        say(`ok   ${name} on Linux ${await lab.a1.run("uname -r")}`)
+        await stage.play(mirrorCase, { say, plan })
+        const version = versionOf(fetchKernelOf(kernel))
+        say(`ok   ${name} on Linux ${version} after ${Math.round((now() - from) / 1000)} s`)
       } catch (cause) {
         wrong += 1
         say(`FAIL ${name} on the ${kernel} kernel: ${reasonOf(cause)}`)
         await lab.logState()
+        await lab.off()
       }
-      await lab.off()
       const folder = join(workplace.directory, `${name.replace("/", "-")}-${kernel}`)
       mkdirSync(folder)
       for (const guest of lab.guests) renameSync(guest.logFile, join(folder, `${guest.name}.log`))
     }
+    await lab.off()
+  }
 } catch (cause) {
   wrong += 1
   say(`FAIL the lab: ${reasonOf(cause)}`)

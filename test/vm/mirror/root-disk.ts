@@ -1,6 +1,6 @@
 /** What a guest boots: a kernel, an archive that only mounts the root disk, and that disk, with Debian and the product. */
 import { execFileSync } from "node:child_process"
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs"
+import { mkdirSync, writeFileSync } from "node:fs"
 import { basename, dirname, join, resolve } from "node:path"
 import { install } from "../../../node-agent/packaging/installation.ts"
 import type { Workplace } from "../../support/cluster/workplace.ts"
@@ -40,9 +40,9 @@ export async function makeRootDisk({ directory, program }: Workplace): Promise<s
       node,
     })
     mkdirSync(join(root, "lab"))
-    for (const name of readdirSync(import.meta.dirname).filter((each) => each.endsWith(".c"))) {
-      const source = join(import.meta.dirname, name)
-      execFileSync("cc", ["-O1", "-w", "-static", "-o", join(root, "lab", basename(name, ".c")), source])
+    for (const name of ["commands", "writer"]) {
+      const source = join(import.meta.dirname, `${name}.c`)
+      execFileSync("cc", ["-O1", "-w", "-static", "-o", join(root, "lab", name), source])
     }
     execFileSync("sh", [join(import.meta.dirname, "guest-setup.sh"), root])
   } finally {
