@@ -350,7 +350,11 @@ export abstract class DrbdReplica implements ReplicaResource {
     const connects = isStandAlone && !this.#isChanging && !this.#isLossJudged && this.peer !== undefined
     if (!isPrimary || !(suspends || resumes || connects)) return Promise.resolve()
     const mend = async (): Promise<void> => {
-      if (suspends) for (const minor of minors) await this.drbd.suspend(minor)
+      if (suspends) {
+        for (const minor of minors) await this.drbd.suspend(minor)
+        // Until now, DRBD has completed writes that only this disk has.
+        await this.records.set("shared", "")
+      }
       if (resumes) for (const minor of minors) await this.drbd.resume(minor)
       if (connects) await this.connect(0, false)
     }

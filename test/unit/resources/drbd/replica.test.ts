@@ -169,6 +169,21 @@ test("[DR1] writes are suspended while a peer without its disk is in the set", a
   expect(machine.told).toEqual(["suspend-io", "resume-io"])
 })
 
+test("[DR6] a primary that has written while the peer's disk had failed is not overwritten", async () => {
+  const machine = new Machine(connected)
+  await machine.disk.waitFor([a2], 0, signal)
+  machine.state = connected.replace("/UpToDate", "/Diskless")
+  await machine.disk.progress(epoch)
+  await expect.poll(() => machine.record("shared"), { timeout: 20_000 }).toBe("")
+  Object.assign(machine, { state: alone, generations: "BA00" })
+  const cancel = new AbortController()
+  const disk = machine.restartAgent()
+  const held = disk.rejoin(a2, cancel.signal).catch(() => "held")
+  await expect.poll(() => disk.notes().map(({ topic }) => topic), { timeout: 20_000 }).toContain("rejoin")
+  cancel.abort()
+  expect([await held, machine.told.includes("connect --discard-my-data")]).toEqual(["held", false])
+})
+
 test("[DR2] programs are killed and the disk is detached before suspended writes end", async () => {
   const machine = new Machine(connected)
   await machine.disk.releaseWrites()
