@@ -1,7 +1,7 @@
 // Agents of Debian's `resource-agents`, run as the control process runs them. To add one, add an entry to the table: it is
 // probed, started, found running by the next control process, and stopped, or refused.
 import { execFileSync } from "node:child_process"
-import { existsSync, readdirSync } from "node:fs"
+import { existsSync, readdirSync, truncateSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, onTestFinished, test } from "vitest"
 import { Clones } from "../../node-agent/control/services/clones.ts"
@@ -11,6 +11,7 @@ import type { OcfResource } from "../../node-agent/resources/ocf/description.ts"
 import { ocfRoot, readOcfMetadata } from "../../node-agent/resources/ocf/metadata.ts"
 import { millis, serviceName } from "../../protocol/units.ts"
 import { contextOf, rightOf, signal } from "../support/driver-context.ts"
+import { blocksBelow } from "../support/pages/pages.ts"
 import {
   clusterConfig,
   eventually,
@@ -190,6 +191,24 @@ describe("[S29] an OCF agent in a clone", () => {
   test("adds an address on each node, without load sharing", async () => {
     expect(await started("IPaddr2", { ip: "127.77.93.6", nic: "lo", cidr_netmask: "32" })).toBe("runs")
   })
+})
+
+test("the disk of the NFS recipe fails its check when the device is dead", async () => {
+  const image = join(temporaryDirectory(), "disk")
+  const directory = temporaryDirectory()
+  execFileSync("mkfs.ext4", ["-q", image, "8M"])
+  const device = outputOf("losetup", "--find", "--show", image).trim()
+  onTestFinished(() => void execFileSync("losetup", ["--detach", device]))
+  const recipe = blocksBelow("docs/how-to/set-up/recipes.md", "## An NFS server").map(({ text }) => text)
+  const checkLevel = Number(/^check_level = (\d+)/m.exec(recipe.join("\n"))?.[1] ?? 0)
+  const config = { ...ocf("disk", "Filesystem", { device, directory, fstype: "ext4" }), checkLevel }
+  const disk = new OcfAgent(config, contextOf(temporaryDirectory()))
+  await disk.start(rightOf("1"), signal)
+  onTestFinished(() => disk.stop("1"))
+  expect(await disk.monitor("1")).toEqual({ kind: "running" })
+  truncateSync(image)
+  execFileSync("losetup", ["--set-capacity", device])
+  expect(await disk.monitor("1")).toMatchObject({ kind: "failed" })
 })
 
 const soon = () => inMilliseconds(20_000)

@@ -74,10 +74,14 @@ export async function runFaults(
   )
 }
 
-/** Each kind comes once before any comes again, so that a short run has them all. */
+/** How often a kind is in each round, if not once. The other kinds need a boot, which takes long in emulation. */
+const shares: Partial<Record<FaultKind, number>> = { link: 3, "frozen-agent": 2, "full-disk": 2, memory: 2 }
+
+/** Each round has every kind, so that a short run has them all. */
 function drawKinds({ seed, count, kinds }: RunPlan): readonly FaultKind[] {
   const random = createRandom(seed)
   const drawn: FaultKind[] = []
-  while (drawn.length < count) drawn.push(...shuffled(random, kinds))
+  const round = kinds.flatMap((kind) => Array<FaultKind>(shares[kind] ?? 1).fill(kind))
+  while (drawn.length < count) drawn.push(...shuffled(random, round))
   return drawn.slice(0, count)
 }
