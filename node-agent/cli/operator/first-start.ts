@@ -82,8 +82,11 @@ export async function awaitStart(
       ["starting", "stopping"].includes(service?.state ?? "") ||
       (waited > timeout && (await proof?.isChanging()))
     const limit = timeout + (isBusy ? (proof?.extraTime ?? 0) : 0)
-    if (hasFailed || waited > (isRefused ? refusalTimeout : limit))
-      throw new NotStarted(name, state, hasFailed || isRefused || place !== "" || !!service?.failures.length)
+    if (hasFailed || waited > (isRefused ? refusalTimeout : limit)) {
+      const failures = service && failuresText(service, status.events)
+      const text = failures === undefined ? state : `${state}; ${failures}`
+      throw new NotStarted(name, text, hasFailed || isRefused || place !== "" || failures !== undefined)
+    }
     if (waited > quietTime && !isRefused && !shown.has(state)) {
       print(`waiting for ${name} (${state})`)
       shown.add(state)
@@ -109,6 +112,17 @@ export async function despiteRestart<T>(
       const isUnreachable = cause instanceof CommandFailure && cause.status === exitStatus.unreachable
       if (!isUnreachable || performance.now() > deadline) throw cause
     }
+}
+
+/** The state may already be that of the next attempt. A node has the causes of its own failures only. */
+export function failuresText(
+  { name, failures }: Pick<ServiceEntry, "name" | "failures">,
+  events: NodeStatus["events"],
+): string | undefined {
+  if (failures.length === 0) return undefined
+  const cause = events.findLast(({ kind, subject }) => kind === "service-failed" && subject === name)?.detail
+  const nodes = failures.map(({ node }) => node).join(" and ")
+  return `it has failed on ${nodes}: ${cause ?? "quorumbeat history says why"}`
 }
 
 function hasFailedEverywhere(service: ServiceEntry | undefined, { ring }: NodeStatus): boolean {

@@ -6,7 +6,7 @@ import { withNode } from "../../../node-agent/cli/config/text/cluster-text.ts"
 import { withService } from "../../../node-agent/cli/config/text/service-text.ts"
 import { findSelf } from "../../../node-agent/cli/config/this-node.ts"
 import { readPlan } from "../../../node-agent/cli/operator/adding/plan.ts"
-import { despiteRestart } from "../../../node-agent/cli/operator/first-start.ts"
+import { despiteRestart, failuresText } from "../../../node-agent/cli/operator/first-start.ts"
 import type { AskMirror } from "../../../node-agent/cli/operator/mirror/ask.ts"
 import { awaitSync } from "../../../node-agent/cli/operator/mirror/first-sync.ts"
 import { leftoverLines } from "../../../node-agent/cli/operator/mirror/leftovers.ts"
@@ -361,4 +361,18 @@ describe("a rehearsal's mark", () => {
   it("fails the rehearsal if the other node has an older one", async () => {
     await expect((await marksOn((node) => node)).read(on("a2"))).rejects.toThrow("is not on a2")
   })
+})
+
+it("a first start that has failed is reported with its nodes and its cause", () => {
+  const failures = ["a1", "a2"].map((node) => ({ node, count: 1 }))
+  const events = ["shop", "web"].map((subject) => ({
+    kind: "service-failed",
+    subject,
+    detail: `${subject} exited`,
+  }))
+  expect(failuresText({ name: "shop", failures }, events as never)).toBe(
+    "it has failed on a1 and a2: shop exited",
+  )
+  expect(failuresText({ name: "shop", failures }, [])).toContain("quorumbeat history")
+  expect(failuresText({ name: "shop", failures: [] }, events as never)).toBeUndefined()
 })

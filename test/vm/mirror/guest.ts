@@ -112,7 +112,9 @@ export class Guest {
   async boot(): Promise<void> {
     if (this.isOn) return
     this.log("LAB power on")
-    const program = ["env", `LD_PRELOAD=${this.#path("clock.so")}`, "qemu-system-x86_64", ...this.#hardware()]
+    // Huge pages speed up the emulator's tables.
+    const variables = [`LD_PRELOAD=${this.#path("clock.so")}`, "GLIBC_TUNABLES=glibc.malloc.hugetlb=1"]
+    const program = ["env", ...variables, "qemu-system-x86_64", ...this.#hardware()]
     this.#process = new Child({ name: this.name, program, logFile: this.logFile })
     void this.#process.ended.then(() => this.#abandonCommands())
     const { status } = await this.#answer(0, "its boot", patience)
