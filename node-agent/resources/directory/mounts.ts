@@ -101,7 +101,7 @@ export class Mounts {
       } catch (cause) {
         if (performance.now() > deadline) throw cause
         const killed = await killUsers([this.#config.minor])
-        if (killed.length > 0) log(`killed processes that still used the mirror: ${killed.join(" ")}`)
+        if (killed.length > 0) log(`killed processes that still used the mirror: ${killed.join(", ")}`)
         await sleep(retryAfter)
       }
     }

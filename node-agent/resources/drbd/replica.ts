@@ -211,7 +211,7 @@ export abstract class DrbdReplica implements ReplicaResource {
     this.#awaited = undefined
     const killed = await this.#kernel.killUsers(minors)
     if (killed.length > 0)
-      this.context.log(`writes are suspended, so processes were killed: ${killed.join(" ")}`)
+      this.context.log(`writes are suspended, so processes were killed: ${killed.join(", ")}`)
     const { volumes } = this.look()
     // The peer is back, or the local disk is still busy. The keeper calls again.
     if (volumes.some(({ isSuspended, localRequests }) => !isSuspended || localRequests > 0)) return

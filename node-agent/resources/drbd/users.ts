@@ -57,17 +57,17 @@ export function mountsEverywhere(
 
 /**
  * Sends SIGKILL to every process that uses one of the devices, or a volume on top of them. Such a process may
- * stay in the kernel for a while, but never runs its own code again. Returns the processes.
+ * stay in the kernel for a while, but never runs its own code again. Returns each as `NAME (PID)`.
  */
-export async function killUsers(minors: readonly number[]): Promise<readonly number[]> {
-  const killed = new Set<number>()
+export async function killUsers(minors: readonly number[]): Promise<readonly string[]> {
+  const killed = new Map<number, string>()
   // A process may have started another one during the search.
   for (;;) {
     const found = (await usersOf(minors)).filter((pid) => !killed.has(pid))
-    if (found.length === 0) return [...killed]
+    if (found.length === 0) return [...killed.values()]
     for (const pid of found) {
+      killed.set(pid, `${readOptional(`/proc/${pid}/comm`)?.trim() ?? "unknown"} (${pid})`)
       sendSignal(pid, "SIGKILL")
-      killed.add(pid)
     }
   }
 }

@@ -159,7 +159,7 @@ export class Lab {
     const program = [process.execPath, this.workplace.program, "witness", "serve", "--url", witnessUrl]
     const witness = new Child({
       name: "witness",
-      program,
+      program: [...program, "--allow-private-receivers"],
       logFile: join(this.workplace.directory, "witness.log"),
     })
     this.#witness = witness

@@ -1,7 +1,10 @@
 /** What an operator does to a mirror in its life, by the commands of the manual, while a client writes. */
 import assert from "node:assert/strict"
+import { createServer } from "node:http"
+import { text as readText } from "node:stream/consumers"
 import { setTimeout as sleep } from "node:timers/promises"
-import { type Guest, slowness } from "./guest.ts"
+import { waitFor } from "../../support/cluster/waiting.ts"
+import { type Guest, patience, slowness } from "./guest.ts"
 import type { Lab } from "./lab.ts"
 import { dataDirectory, installUnit, Ledger } from "./ledger.ts"
 import type { MirroredService } from "./service.ts"
@@ -20,7 +23,7 @@ export const tasks = {
   "reverted-standby": ({ lab, ledger, standby }) => revert(lab, ledger, standby),
   "reverted-primary": ({ lab, ledger, primary }) => revert(lab, ledger, primary),
   "replaced-node": replace,
-  growing: grow,
+  growing: fillAndGrow,
   removal: remove,
 } satisfies Record<string, Task>
 
@@ -46,7 +49,31 @@ async function remove({ lab, service, ledger, primary }: Pair): Promise<void> {
   }
 }
 
-async function grow({ primary }: Pair): Promise<void> {
+/** The image fills up, which pages, and the page is resolved when it has grown. */
+async function fillAndGrow({ primary }: Pair): Promise<void> {
+  const pages: string[] = []
+  const receiver = createServer(async (request, response) => {
+    pages.push(await readText(request))
+    primary.log(`LAB page ${pages.at(-1)}`)
+    response.end()
+  }).listen(9999)
+  const paged = (...words: readonly string[]): Promise<string> =>
+    waitFor({ what: `a page with ${words}`, limit: patience, instead: () => pages.join("\n") }, () =>
+      pages.find((page) => words.every((word) => page.includes(word))),
+    )
+  try {
+    await primary.run("quorumbeat alerts add webhook http://10.0.0.254:9999/")
+    const allBut4 = `$(($(df -m --output=avail ${dataDirectory} | tail -n 1) - 4))M`
+    await primary.run(`fallocate -l ${allBut4} ${dataDirectory}/filler`)
+    await paged("replica-fault", "nearly full")
+    await grow(primary)
+    await paged("replica-fault", '"resolved"')
+  } finally {
+    receiver.close()
+  }
+}
+
+async function grow(primary: Guest): Promise<void> {
   const process = "systemctl show --property MainPID writer"
   const before = await primary.run(process)
   const text = await primary.run("cat /etc/quorumbeat/cluster.toml", { isQuiet: true })
@@ -56,7 +83,7 @@ async function grow({ primary }: Pair): Promise<void> {
   await primary.run("cat >new.toml && quorumbeat config apply new.toml --yes", { input: `${input}\n` })
   await primary.until("has more room", `[ $(df -m --output=size ${dataDirectory} | tail -n 1) -gt 80 ]`)
   await primary.run(
-    `yes | head -c 56M >${dataDirectory}/bulk && sync ${dataDirectory}/bulk && rm ${dataDirectory}/bulk`,
+    `rm ${dataDirectory}/filler; yes | head -c 56M >${dataDirectory}/bulk && sync ${dataDirectory}/bulk && rm ${dataDirectory}/bulk`,
   )
   assert.equal(await primary.run(process), before, "the program was restarted")
 }

@@ -3,7 +3,7 @@
  * after it has answered, and the program must have every record on the other node.
  */
 import assert from "node:assert/strict"
-import { blocksOf } from "../../support/pages/pages.ts"
+import { blocksBelow, blocksOf } from "../../support/pages/pages.ts"
 import type { Guest } from "./guest.ts"
 import type { Lab } from "./lab.ts"
 import { MirroredService, virtualIp } from "./service.ts"
@@ -83,6 +83,11 @@ export async function followTutorial(lab: Lab): Promise<void> {
     await service.settled()
   }
   const last = await service.settled()
+  // The guests have no newer package, so the installed one runs its scripts again.
+  const [upgrade] = blocksBelow("docs/how-to/set-up/mirrored-directories.md", "## Upgrade the program")
+  const reconfigure = "dpkg-reconfigure -f noninteractive mariadb-server"
+  await lab.other(last).run(upgrade?.text.replace("apt-get -y upgrade", reconfigure) ?? "false")
+  await lab.healthy()
   await last.run("quorumbeat service remove shop --yes", { limit: 900_000 })
   await last.run("systemctl start mariadb && mariadb -e 'SELECT name FROM shop.orders' | grep record1c")
 }
