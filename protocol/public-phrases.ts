@@ -15,6 +15,13 @@ export const endings = {
   overdue: "time limit exceeded",
   notRunning: "not running",
   stillOn: "still on",
+  mirrorFull: "its mirror is full",
+  mirrorNearlyFull: "its mirror is nearly full",
+  fewInodes: "its mirror has nearly used up its inodes",
+  mirrorErrors: "the file system in its mirror has errors",
+  diskLost: "DRBD has lost its local disk",
+  diskHung: "the local disk completes no requests",
+  containerIs: (state: string) => `a container is ${state}`,
 }
 
 /** After one of these and a colon, a sentence continues in the core's own words. */

@@ -110,6 +110,7 @@ const endingPatterns: Readonly<Record<keyof typeof endings, string>> = {
   unanswered: endings.unanswered("\\d+"),
   noCarrier: endings.noCarrier("[\\w.-]{1,15}"),
   unitIs: endings.unitIs("(failed|inactive)"),
+  containerIs: endings.containerIs("(paused|unhealthy)"),
 }
 const outcome = new RegExp(`^(${anyOf(endingPatterns)}|${sentenceOf("found-active")})\\b`)
 

@@ -2,6 +2,7 @@
  * Finds containers that have processes but do not serve: paused ones, and those whose own healthcheck fails
  * (SPEC CT10). Only the engine knows the latter. It may hang, so no check waits for its answer.
  */
+import { endings } from "../../../protocol/public-phrases.ts"
 import type { Container } from "./engine.ts"
 
 /** Time in ms between two questions to the engine. It is the default interval of a healthcheck. */
@@ -29,10 +30,10 @@ export class Health {
 
   get problem(): string | undefined {
     const problems = this.#running.flatMap(({ id, name }) => {
-      if (this.#paused.some((each) => each.id === id)) return `the container ${name} is paused`
-      return this.#unhealthy.includes(id) ? `the container ${name} is unhealthy` : []
+      if (this.#paused.some((each) => each.id === id)) return `${endings.containerIs("paused")}: ${name}`
+      return this.#unhealthy.includes(id) ? `${endings.containerIs("unhealthy")}: ${name}` : []
     })
-    return problems.toSorted().join(", and ") || undefined
+    return problems.toSorted().join("; ") || undefined
   }
 
   async #ask(): Promise<void> {

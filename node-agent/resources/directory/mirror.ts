@@ -99,6 +99,10 @@ export class Mirror extends DrbdReplica {
     return isLinked(`minor-${minor}`, images) ? [minor] : []
   }
 
+  protected get portText(): string {
+    return `TCP port ${this.#config.port}`
+  }
+
   protected get secrets(): number {
     return this.context.replicationPasswords().length
   }
@@ -218,8 +222,7 @@ export class Mirror extends DrbdReplica {
     await this.#noting("holes", "its image is not fully allocated", () => this.#image.fillHoles())
     await this.#growImage()
     // The nodes' addresses have changed. A primary connects again by itself, and a replica is restarted.
-    const isWaiting = state.volumes.some(({ connection }) => connection === "WFConnection")
-    if (isWaiting && this.records.get("endpoints") !== this.#endpoints?.join(" ")) await this.part()
+    if (state.isWaiting && this.records.get("endpoints") !== this.#endpoints?.join(" ")) await this.part()
     if (!state.isPrimary || state.isSuspended) return
     await this.#noting("resize", "its file system cannot grow", () => this.#fillImage(state))
     this.shown.set("errors", this.#mounts.errors())

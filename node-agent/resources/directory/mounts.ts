@@ -4,6 +4,7 @@ import { realpathSync, writeFileSync } from "node:fs"
 import { mkdir } from "node:fs/promises"
 import { basename, dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
+import { endings } from "../../../protocol/public-phrases.ts"
 import { tryOr } from "../../../protocol/result.ts"
 import { readOptional } from "../../host/kernel/optional-files.ts"
 import { noTimeLimit } from "../../host/programs/outcome.ts"
@@ -58,7 +59,7 @@ export class Mounts {
   errors(): Note | undefined {
     const count = Number(readOptional(`/sys/fs/ext4/${basename(this.device)}/errors_count`) ?? 0)
     const fix = "Make a backup, and move the service. Its next start runs e2fsck."
-    return count > 0 ? { effect: "fault", text: "the file system in its mirror has errors", fix } : undefined
+    return count > 0 ? { effect: "fault", text: endings.mirrorErrors, fix } : undefined
   }
 
   async bind(signal: AbortSignal): Promise<void> {
@@ -121,7 +122,9 @@ export class Mounts {
     return {
       effect: "fault",
       text:
-        used >= fullShare ? `its mirror is nearly full: ${room}` : "its mirror has nearly used up its inodes",
+        used >= fullShare
+          ? `${free < 1 ? endings.mirrorFull : endings.mirrorNearlyFull}: ${room}`
+          : endings.fewInodes,
       fix: "Raise size_mb in a copy of cluster.toml, and run quorumbeat config apply FILE",
     }
   }

@@ -8,6 +8,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NodeConfig, ResourceConfig } from "../../../protocol/configuration/cluster.ts"
+import { endings } from "../../../protocol/public-phrases.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import type { InstanceNote, Position } from "../../core/step/replica.ts"
@@ -16,6 +17,7 @@ import type { DriverContext, Right } from "../context.ts"
 import { Notes } from "../notes.ts"
 import type { Peer, Progress, ReplicaResource, RoleFinding } from "../replica.ts"
 import { Drbd, readVolumes, toolsProblem, type Volume } from "./commands.ts"
+import { connectionNote, resyncNote } from "./notes.ts"
 import type { Records } from "./records.ts"
 import { type DiskState, HangWatch, stateOf } from "./state.ts"
 import { Tools } from "./tools.ts"
@@ -80,6 +82,8 @@ export abstract class DrbdReplica implements ReplicaResource {
   }
 
   protected abstract get minors(): readonly number[]
+  /** Names the port of the replication for operators. */
+  protected abstract get portText(): string
   /** Attaches the disk as a secondary without a connection. */
   protected abstract setUp(signal: AbortSignal): Promise<void>
   /** Succeeds if nothing is set up. */
@@ -119,7 +123,7 @@ export abstract class DrbdReplica implements ReplicaResource {
     if (this.look().hasLostDisk) await this.records.reserve("stale").catch((cause) => this.#complain(cause))
     await this.changing(() => this.tearDown(signal))
     this.#isLossJudged = false
-    this.shown.set("resync", undefined)
+    for (const topic of ["resync", "connection"]) this.shown.set(topic, undefined)
   }
 
   async monitor(): Promise<RoleFinding> {
@@ -257,10 +261,10 @@ export abstract class DrbdReplica implements ReplicaResource {
 
   /** Why a disk that is up cannot keep its role. */
   protected failure(state: DiskState): string | undefined {
-    if (state.hasLostDisk) return "DRBD has lost its local disk"
+    if (state.hasLostDisk) return endings.diskLost
     // With `on-io-error pass_on`, DRBD keeps a disk that has failed a write.
     if (state.isPrimary && !state.isUsable) return "the local disk has failed a write"
-    if (this.#isHung) return "the local disk completes no requests"
+    if (this.#isHung) return endings.diskHung
     // The keeper restarts the instance, and makes it follow again.
     return this.#isFollowing && state.isStandAlone ? "DRBD has dropped the connection" : undefined
   }
@@ -372,6 +376,7 @@ export abstract class DrbdReplica implements ReplicaResource {
     if (this.#isChanging || !state.isUp) return
     if (state.isPrimary && (state.hasLostDisk || this.#isHung)) this.#onFailure?.()
     this.shown.set("resync", resyncNote(state))
+    this.shown.set("connection", connectionNote(state, this.portText))
     const tend = async (): Promise<void> => {
       if (state.isReceiving && state.isUsable && state.isMirrored) await this.records.set("stale", "")
       await this.tend(state)
@@ -389,14 +394,4 @@ export abstract class DrbdReplica implements ReplicaResource {
     if (!this.#logged.has(reason)) this.context.log(reason)
     this.#logged.add(reason)
   }
-}
-
-/** Each change of a note goes to all members, so the progress is rounded. */
-function resyncNote({ volumes }: DiskState): Omit<InstanceNote, "topic"> | undefined {
-  const shares = volumes.flatMap(({ connection, synced }) =>
-    connection === "SyncTarget" ? (synced ?? 0) : [],
-  )
-  if (shares.length === 0) return undefined
-  const percent = Math.floor(Math.min(...shares) / 5) * 5
-  return { effect: "info", text: `its copy is being resynchronized: ${percent} % done` }
 }

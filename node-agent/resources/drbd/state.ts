@@ -8,6 +8,8 @@ export interface DiskState {
   readonly isPrimary: boolean
   /** It neither has a connection nor waits for one. */
   readonly isStandAlone: boolean
+  /** It waits for a connection. */
+  readonly isWaiting: boolean
   /** It is connected, and the peer is the primary. */
   readonly isReceiving: boolean
   readonly isSuspended: boolean
@@ -35,6 +37,7 @@ export function stateOf(volumes: readonly Volume[]): DiskState {
     isUp: volumes.length > 0,
     isPrimary: volumes.some(({ role }) => role === "Primary"),
     isStandAlone: all(({ connection }) => connection === "StandAlone"),
+    isWaiting: volumes.some(({ connection }) => connection === "WFConnection"),
     isReceiving: all(({ peerRole }) => peerRole === "Primary"),
     isSuspended: volumes.some(({ isSuspended }) => isSuspended),
     hasLostDisk: volumes.some(({ disk }) => isLost(disk)),

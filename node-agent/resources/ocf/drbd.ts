@@ -63,6 +63,10 @@ export class OwnDrbd extends DrbdReplica {
     return (this.records.get("minors").match(/\d+/g) ?? []).map(Number)
   }
 
+  protected get portText(): string {
+    return `the TCP port of the DRBD resource ${this.#resource.name}`
+  }
+
   protected get secrets(): number {
     return 1
   }

@@ -180,13 +180,14 @@ function replicasBehind(service: Status["services"][number]): readonly Problem[]
   return replicas
     .filter(({ role, in_sync }) => role === "waiting" && !in_sync)
     .filter(({ notes = [] }) => notes.every(({ effect }) => effect === "info"))
-    .map(({ node }) =>
+    .map(({ node, notes = [] }) =>
       problemOf({
         code: "replica-note",
         node,
         service: name,
         detail: "the replica has not caught up with the primary",
         remedy:
+          notes.find(({ topic }) => ["connection", "resync"].includes(topic))?.fix ??
           "If this lasts, check that it can reach the service's port on the primary, and read its node's log.",
       }),
     )

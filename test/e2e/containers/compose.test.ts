@@ -140,12 +140,12 @@ it("[CT3] [CT10] a paused container is reported, and stops cleanly, both without
   define({ db: daemon("db") })
   expect([await call("start"), await impairment()]).toEqual(["ok", "ok"])
   setFrozen("stack_db_1", 1)
-  expect.soft(await impairment()).toBe("the container stack_db_1 is paused")
+  expect.soft(await impairment()).toBe("a container is paused: stack_db_1")
   setFrozen("stack_db_1", 0)
   expect(await impairment()).toBe("ok")
   setFrozen("stack_db_1", 1)
   shell("touch /run/podman.dead")
-  expect.soft(await impairment()).toBe("the container stack_db_1 is paused")
+  expect.soft(await impairment()).toBe("a container is paused: stack_db_1")
   expect([await call("stop"), shell("cat /srv/stack/data/stopped")]).toEqual(["ok", "db"])
 })
 
@@ -156,7 +156,7 @@ it("[CT10] an unhealthy container keeps running, and is reported until it recove
   expect(await call("start")).toBe("ok")
   const patience = { timeout: 60_000, interval: 1_000 }
   shell("podman healthcheck run stack_db_1 || true")
-  await expect.poll(impairment, patience).toBe("the container stack_db_1 is unhealthy")
+  await expect.poll(impairment, patience).toBe("a container is unhealthy: stack_db_1")
   shell("touch /srv/stack/data/well; podman healthcheck run stack_db_1")
   await expect.poll(impairment, patience).toBe("ok")
 })

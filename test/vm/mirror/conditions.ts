@@ -46,7 +46,7 @@ export const conditions: Readonly<Record<string, Condition>> = {
   },
   "failed-disk-rules": {
     patches: [
-      { file: replica, find: 'if (state.hasLostDisk) return "DRBD has lost its local disk"', replace: "" },
+      { file: replica, find: "if (state.hasLostDisk) return endings.diskLost", replace: "" },
       { file: replica, find: "state.hasLostDisk && isInUse", replace: "false" },
     ],
     kinds: ["bad-blocks"],

@@ -426,3 +426,11 @@ test("the status shows the progress of a resync", async () => {
   const text = () => machine.disk.notes().find(({ topic }) => topic === "resync")?.text
   await expect.poll(text, { timeout: 20_000 }).toContain("40 % done")
 })
+
+test("the status says that a replica waits for its connection, until it has one", async () => {
+  const machine = new Machine(waiting)
+  const fix = () => machine.disk.notes().find(({ topic }) => topic === "connection")?.fix
+  await expect.poll(fix, { timeout: 20_000 }).toContain("TCP port of the DRBD resource data")
+  machine.state = follower
+  await expect.poll(fix, { timeout: 20_000 }).toBeUndefined()
+})
