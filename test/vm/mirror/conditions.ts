@@ -75,9 +75,10 @@ export async function removeCondition(
     maxBuffer: 1 << 28,
   })
   removeWorkplace(patched)
+  // A loop device would keep the limits that the unpatched agent has set.
   await service.lab.onBoth((guest) =>
     guest.run(
-      "systemctl stop quorumbeat; tar -x -C /usr/lib/quorumbeat && sync && systemctl start quorumbeat",
+      "systemctl stop quorumbeat; modprobe -r loop; tar -x -C /usr/lib/quorumbeat && sync && systemctl start quorumbeat",
       { input },
     ),
   )

@@ -145,11 +145,13 @@ async function fillRootDisk({ lab, ledger, primary, standby, draw }: Scene): Pro
   const fill =
     "for size in 1T 1M 4K; do while fallocate -l $size $(mktemp -p /filler); do :; done; done; df /"
   await Promise.all(victims.map((guest) => guest.run(`mkdir /filler; ${fill}`)))
-  await writeBulk(primary, 12)
-  await ledger.served()
+  await writeBulk(primary, 12).catch((cause) => {
+    throw new Error(`a full root disk has failed a write: ${cause}`)
+  })
   for (const guest of lab.guests)
     if ((await guest.run("cat /proc/drbd")).includes("Diskless"))
       throw new Error("a full root disk has cost a copy")
+  await ledger.served()
   await Promise.all(victims.map((guest) => guest.run("rm -r /filler")))
 }
 

@@ -110,7 +110,7 @@ export class Lab {
     // A check takes processor time from an agent that is starting.
     const check = "[ -S /run/quorumbeat/agent.sock ] && quorumbeat check"
     await this.setClocks()
-    await this.onBoth((guest) => guest.until("is healthy", check, limit))
+    for (const guest of this.guests) await guest.until("is healthy", check, limit)
   }
 
   /** Does the work of a time daemon. A guest's clock is right at its boot, and falls behind from then on. */
