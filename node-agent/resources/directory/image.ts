@@ -113,8 +113,10 @@ export class Image {
     await this.#allocate(this.#meta, metadataSize, signal)
     // The features are named, because the other node may have an older kernel than this node's tools expect.
     const features = "none,has_journal,ext_attr,resize_inode,dir_index,filetype,extent,flex_bg,sparse_super"
+    // One for each 16 kB of whole block groups, because a group gets no more inodes when the image grows.
+    const inodes = Math.ceil(size / 128) * 8_192
     const format = [
-      ...["mke2fs", "-q", "-F", "-t", "ext4", "-b", "4096", "-I", "256", "-i", "16384", "-m", "0"],
+      ...["mke2fs", "-q", "-F", "-t", "ext4", "-b", "4096", "-I", "256", "-N", String(inodes), "-m", "0"],
       ...["-O", `${features},large_file,huge_file,dir_nlink,extra_isize,metadata_csum,64bit`],
       ...["-E", "nodiscard,lazy_itable_init=1,lazy_journal_init=1", "-d", contents, unfinished],
     ]
