@@ -144,3 +144,8 @@ test("[MD6] the kernel's helper saves the stamp before a resync, and passes othe
   ])
   expect(call("fence-peer", "other")).toBe("fence-peer other\n")
 })
+
+test("a small image has the inodes of its whole block group, which it needs after growing", async () => {
+  await image.create(32, withoutDrbd, signal)
+  expect(run("tune2fs", "-l", dataImage(images))).toMatch(/^Inodes per group: +8192$/m)
+})

@@ -34,13 +34,13 @@ export const mirrorCases: Readonly<Record<string, Case>> = {
   "mirror/pacemaker-time": { kind: "pair", run: (lab, { say }) => measurePacemaker(lab, say) },
   "mirror/failover-time": { kind: "keeps", run: (service, { say }) => measureFailovers(service, say) },
   "mirror/commit-cost": { kind: "keeps", run: (service, { say }) => measureCommits(service, say) },
-  "mirror/faults": { kind: "keeps", run: (service, { plan, say }) => runFaults(service, plan, say) },
   ...Object.fromEntries(
     Object.entries(tasks).map(([name, task]): [string, Case] => [
       `mirror/${name}`,
       { kind: task === tasks.removal ? "spoils" : "keeps", run: (service) => carryOut(service, task) },
     ]),
   ),
+  "mirror/faults": { kind: "keeps", run: (service, { plan, say }) => runFaults(service, plan, say) },
   ...Object.fromEntries(
     Object.entries(conditions).map(([name, condition]): [string, Case] => [
       `mirror/without-${name}`,

@@ -1,6 +1,7 @@
 /** What an operator does to a mirror in its life, by the commands of the manual, while a client writes. */
 import assert from "node:assert/strict"
 import { createServer } from "node:http"
+import type { AddressInfo } from "node:net"
 import { text as readText } from "node:stream/consumers"
 import { setTimeout as sleep } from "node:timers/promises"
 import { waitFor } from "../../support/cluster/waiting.ts"
@@ -56,21 +57,19 @@ async function fillAndGrow({ primary }: Pair): Promise<void> {
     pages.push(await readText(request))
     primary.log(`LAB page ${pages.at(-1)}`)
     response.end()
-  }).listen(9999)
+  })
+  // The cluster keeps this receiver for the next case.
+  const { port } = receiver.listen().unref().address() as AddressInfo
   const paged = (...words: readonly string[]): Promise<string> =>
     waitFor({ what: `a page with ${words}`, limit: patience, instead: () => pages.join("\n") }, () =>
       pages.find((page) => words.every((word) => page.includes(word))),
     )
-  try {
-    await primary.run("quorumbeat alerts add webhook http://10.0.0.254:9999/")
-    const allBut4 = `$(($(df -m --output=avail ${dataDirectory} | tail -n 1) - 4))M`
-    await primary.run(`fallocate -l ${allBut4} ${dataDirectory}/filler`)
-    await paged("replica-fault", "nearly full")
-    await grow(primary)
-    await paged("replica-fault", '"resolved"')
-  } finally {
-    receiver.close()
-  }
+  await primary.run(`quorumbeat alerts add webhook http://10.0.0.254:${port}/`)
+  const allBut4 = `$(($(df -m --output=avail ${dataDirectory} | tail -n 1) - 4))M`
+  await primary.run(`fallocate -l ${allBut4} ${dataDirectory}/filler`)
+  await paged("replica-fault", "nearly full")
+  await grow(primary)
+  await paged("replica-fault", '"resolved"')
 }
 
 async function grow(primary: Guest): Promise<void> {

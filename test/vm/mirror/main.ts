@@ -36,7 +36,7 @@ function say(line: string): void {
 function chosen<T extends string>(list: string | undefined, all: readonly T[]): readonly T[] {
   const unknown = list?.split(",").find((name) => !all.some((each) => each === name))
   if (unknown !== undefined) throw new Error(`unknown: ${unknown}; there are ${all.join(", ")}`)
-  return all.filter((name) => list?.split(",").includes(name) ?? true)
+  return list?.split(",").flatMap((name) => all.filter((each) => each === name)) ?? all
 }
 
 const plan = {

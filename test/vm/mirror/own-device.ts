@@ -50,7 +50,10 @@ async function prepare(lab: Lab): Promise<void> {
     const input = settings
       .replace("ping-int 2;", "ping-int 2; ping-timeout 15;")
       .replace("disk {", "disk { c-plan-ahead 0; resync-rate 200M; c-min-rate 0;")
-    await guest.run(`cat >/etc/drbd.d/data.res && mkdir ${dataDirectory} && ${onBoth}\nsync`, { input })
+    await guest.run(
+      `cat >/etc/drbd.d/data.res && mkdir ${dataDirectory} && modprobe drbd && ${onBoth}\nsync`,
+      { input },
+    )
   })
   const fill = `mount /dev/drbd0 /mnt && /lab/writer prepare /mnt && umount /mnt`
   await a1.run(onOne.replace("&& drbdadm down", `&& ${fill} && drbdadm down`))

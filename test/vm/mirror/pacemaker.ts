@@ -86,7 +86,7 @@ export async function startPacemaker(lab: Lab): Promise<void> {
     await installUnit(guest)
     for (const [path, input] of Object.entries(files)) await guest.run(`cat >${path}`, { input })
     await guest.run(
-      `chmod +x /usr/sbin/fence_lab && mkdir ${dataDirectory} && drbdadm create-md data && drbdadm up data`,
+      `chmod +x /usr/sbin/fence_lab && mkdir ${dataDirectory} && modprobe drbd && drbdadm create-md data && drbdadm up data`,
     )
   })
   const format = [
