@@ -1,7 +1,7 @@
 /**
- * The benchmark's service under Corosync and Pacemaker, with DRBD on the spare disks, as LINBIT's guide sets it up.
- * Corosync waits as long for a silent node as the lab's agents do. The fence agent succeeds at once, which favours
- * Pacemaker: a real one needs seconds.
+ * The benchmark's service under Corosync and Pacemaker, with DRBD on the spare disks.
+ * Corosync and DRBD wait as long for a silent node as the lab's agents and mirrors do. Two things favour Pacemaker:
+ * the fence agent succeeds at once, and DRBD has no fence-peer handler to wait for.
  */
 import type { Guest } from "./guest.ts"
 import type { Lab } from "./lab.ts"
@@ -26,11 +26,8 @@ ${[1, 2].map((id) => `  node {\n    name: a${id}\n    nodeid: ${id}\n    ring0_a
 `,
   "/etc/drbd.d/data.res": `resource data {
   device /dev/drbd0; disk /dev/vdb; meta-disk internal;
-  disk { fencing resource-and-stonith; }
-  handlers {
-    fence-peer "/usr/lib/drbd/crm-fence-peer.sh";
-    after-resync-target "/usr/lib/drbd/crm-unfence-peer.sh";
-  }
+  disk { c-plan-ahead 0; resync-rate 200M; c-min-rate 0; }
+  net { ping-int 1; ping-timeout 15; connect-int 1; timeout 30; }
   on a1 { address 10.0.0.1:7789; }
   on a2 { address 10.0.0.2:7789; }
 }
@@ -115,6 +112,6 @@ export async function pacemakerSettled(lab: Lab): Promise<Guest> {
   await lab.onBoth((guest) =>
     guest.until("is in sync", "grep 'Connected ro:.*Primary.* ds:UpToDate/UpToDate' /proc/drbd"),
   )
-  await lab.a1.until("has nothing left to do", "crm_resource --wait && ! cibadmin --query | grep drbd-fence")
+  await lab.a1.until("has nothing left to do", "crm_resource --wait")
   return (await lab.a1.run("cat /proc/drbd")).includes("ro:Primary") ? lab.a1 : lab.a2
 }
