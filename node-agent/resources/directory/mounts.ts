@@ -19,8 +19,9 @@ import { copyOf } from "./paths.ts"
 /**
  * `lazytime`: a stamp must not cause further writes, which would call for the next stamp. `noinit_itable`:
  * the image began as zeros. `nosuid`, `nodev`: its blocks come over a connection that is not encrypted.
+ * `nobarrier`: each write to the image is durable already, and DRBD can lose track of a flush (SPEC MD10).
  */
-const options = "lazytime,noinit_itable,errors=remount-ro,nosuid,nodev"
+const options = "lazytime,noinit_itable,errors=remount-ro,nosuid,nodev,nobarrier"
 
 /** The share of the blocks or inodes from which the status calls for a larger image. */
 const fullShare = 0.8

@@ -28,6 +28,9 @@ export interface Volume {
   readonly read: number
   /** Requests that the local disk has not completed. */
   readonly localRequests: number
+  /** Requests of programs that have not been completed, and requests that wait for the peer. */
+  readonly openRequests: number
+  readonly peerRequests: number
   /** How much of a resync is done, in percent. */
   readonly synced: number | undefined
 }
@@ -64,6 +67,8 @@ export function readVolumes(text = readOptional(stateFile) ?? ""): readonly Volu
       written: counter("dw"),
       read: counter("dr"),
       localRequests: counter("lo"),
+      openRequests: counter("ap"),
+      peerRequests: counter("pe"),
       isSuspended: states[8] === "s",
       synced: synced === undefined ? undefined : Number(synced),
     }
@@ -100,6 +105,7 @@ function versionProblem(version: string | undefined): string | undefined {
 
 /** DRBD suspends the writes of a primary that has lost its peer (SPEC DR1). */
 const fencing = "--fencing=resource-and-stonith"
+const noFencing = "--fencing=dont-care"
 
 /** With these, a write waits for the peer's disk, and DRBD resolves no split brain by itself. */
 const safeConnection = [
@@ -114,7 +120,7 @@ const mirrorConnection = [
 ]
 
 /** A resync asks for at most `c-fill-target` ten times a second. */
-const mirrorDisk = [fencing, "--on-io-error=detach", "--c-fill-target=4M", "--c-min-rate=8M"]
+const mirrorDisk = ["--on-io-error=detach", "--c-fill-target=4M", "--c-min-rate=8M"]
 
 /** The two ends of a connection, as `ipv4:HOST:PORT` or `ipv6:[HOST]:PORT`. */
 export type Endpoints = readonly [own: string, peer: string]
@@ -138,7 +144,7 @@ export class Drbd {
   async promote(minors: readonly number[], right: Right | undefined, signal: AbortSignal): Promise<void> {
     try {
       // The strictest policy of all volumes counts for each of them.
-      for (const minor of minors) await this.#setup(["disk-options", minor, "--fencing=dont-care"], signal)
+      for (const minor of minors) await this.#setup(["disk-options", minor, noFencing], signal)
       for (const minor of minors)
         await this.#tools.activate(["drbdsetup", "primary", String(minor)], right, signal)
     } finally {
@@ -203,11 +209,13 @@ export class Drbd {
     return this.#meta(minor, device, ["create-md", "--peer-max-bio-size=1048576"], signal)
   }
 
+  /** With fencing, a complete disk would be attached as `Consistent` instead of `UpToDate` (SPEC MD11). */
   async attach(name: string, minor: number, data: string, meta: string, signal: AbortSignal): Promise<void> {
     await this.#setup(["new-resource", name], signal)
     await this.#setup(["new-minor", name, minor, 0], signal)
     await this.#meta(minor, meta, ["apply-al"], signal)
-    await this.#setup(["attach", minor, data, meta, "flexible", ...mirrorDisk], signal)
+    await this.#setup(["attach", minor, data, meta, "flexible", noFencing, ...mirrorDisk], signal)
+    await this.#setup(["disk-options", minor, fencing], signal)
   }
 
   connect(name: string, ends: Endpoints, secret: string, discards: boolean): Promise<void> {

@@ -60,10 +60,15 @@ export class HangWatch {
 
   /** `now` is in ms. */
   isHung({ volumes }: DiskState, now: number): boolean {
-    const busy = volumes.filter(({ localRequests }) => localRequests > 0)
+    const busy = volumes.filter((volume) => volume.localRequests > 0 || hasForgottenRequest(volume))
     const counters = busy.map(({ minor, written, read }) => `${minor} ${written} ${read}`).join()
     if (counters !== this.#counters) this.#movedAt = now
     this.#counters = counters
     return busy.length > 0 && now - this.#movedAt >= hungAfter
   }
+}
+
+/** A request that waits for neither the peer nor the end of a suspension (SPEC DR7.3). */
+function hasForgottenRequest({ openRequests, peerRequests, isSuspended }: Volume): boolean {
+  return openRequests > 0 && peerRequests === 0 && !isSuspended
 }

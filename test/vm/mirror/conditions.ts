@@ -38,6 +38,12 @@ export const conditions: Readonly<Record<string, Condition>> = {
     choices: ["after fstrim", "of both"],
     failure: /a full root disk/,
   },
+  nobarrier: {
+    patches: [{ file: "node-agent/resources/directory/mounts.ts", find: ',nobarrier"', replace: '"' }],
+    kinds: ["reset"],
+    choices: ["with a slow primary"],
+    failure: /a request to the mirror hangs/,
+  },
   "kill-before-release": {
     patches: [{ file: replica, find: "await this.#kernel.killUsers(minors)", replace: "[]" }],
     kinds: ["link"],
@@ -84,7 +90,7 @@ export async function removeCondition(
   )
   const { kinds, choices } = condition
   try {
-    await runFaults(service, { seed: 1, count: 6, kinds, choices, keepsGoing: false }, say)
+    await runFaults(service, { seed: 1, count: 12, kinds, choices, keepsGoing: false }, say)
   } catch (cause) {
     if (!condition.failure.test(reasonOf(cause))) throw cause
     return say(`     as it must: ${reasonOf(cause)}`)

@@ -23,6 +23,7 @@ export const faults = {
   "power-both": cutPowerOfBoth,
   "restart-alone": restartAlone,
   link: cutLink,
+  reset: resetConnection,
   "frozen-agent": freezeAgent,
   disk: breakDisk,
   "bad-blocks": breakImage,
@@ -84,6 +85,18 @@ async function cutLink(scene: Scene): Promise<void> {
   }
   await victim?.setCable("plugged")
   await lab.setApart(false)
+}
+
+/** Unlike a cut link, this suspends the primary while its own disk is still busy. */
+async function resetConnection({ ledger, primary, standby, draw }: Scene): Promise<void> {
+  primary.disk.flushTime = draw({ "with a slow primary": 150, "with fast disks": 0 })
+  await sleep(1_500)
+  await standby.run("ss -HKtn state established '( sport = 7789 or dport = 7789 )' | grep 7789")
+  await sleep(500)
+  primary.disk.repair()
+  const noneOpen = "for try in $(seq 150); do grep -q ' ap:0 ' /proc/drbd && exit; sleep 0.1; done; false"
+  if ((await primary.attempt(noneOpen)).status !== 0) throw new Error("a request to the mirror hangs")
+  await ledger.served()
 }
 
 async function freezeAgent(scene: Scene): Promise<void> {

@@ -75,7 +75,13 @@ export async function runFaults(
 }
 
 /** How often a kind is in each round, if not once. The other kinds need a boot, which takes long in emulation. */
-const shares: Partial<Record<FaultKind, number>> = { link: 3, "frozen-agent": 2, "full-disk": 2, memory: 2 }
+const shares: Partial<Record<FaultKind, number>> = {
+  link: 3,
+  reset: 2,
+  "frozen-agent": 2,
+  "full-disk": 2,
+  memory: 2,
+}
 
 /** Each round has every kind, so that a short run has them all. */
 function drawKinds({ seed, count, kinds }: RunPlan): readonly FaultKind[] {

@@ -434,3 +434,23 @@ test("the status says that a replica waits for its connection, until it has one"
   machine.state = follower
   await expect.poll(fix, { timeout: 20_000 }).toBeUndefined()
 })
+
+test.each([
+  [connected, "pe:0 ap:1", true],
+  [connected, "pe:1 ap:1", false],
+  [suspended, "pe:0 ap:1", false],
+])("[DR7] in the state %s with %s, DRBD has forgotten a request: %s", (line, counters, isHung) => {
+  const watch = new HangWatch()
+  const state = stateOf(readVolumes(` 0: ${line}\n    dw:4 dr:0 lo:0 ${counters}\n`))
+  expect([watch.isHung(state, 0), watch.isHung(state, 30_000)]).toEqual([false, isHung])
+})
+
+test("[MD11] an image is attached without fencing, which is then turned on", async () => {
+  const told: string[] = []
+  const change = async (program: readonly string[]) => void told.push(program.join(" "))
+  await new Drbd({ change } as never).attach("notes", 0, "/dev/loop0", "/dev/loop1", signal)
+  expect(told.slice(-2)).toEqual([
+    expect.stringMatching(/^drbdsetup attach .* --fencing=dont-care /),
+    "drbdsetup disk-options 0 --fencing=resource-and-stonith",
+  ])
+})
