@@ -40,11 +40,11 @@ export const mirrorCases: Readonly<Record<string, Case>> = {
       { kind: task === tasks.removal ? "spoils" : "keeps", run: (service) => carryOut(service, task) },
     ]),
   ),
-  "mirror/faults": { kind: "keeps", run: (service, { plan, say }) => runFaults(service, plan, say) },
   ...Object.fromEntries(
     Object.entries(conditions).map(([name, condition]): [string, Case] => [
       `mirror/without-${name}`,
       { kind: "spoils", run: (service, { say }) => removeCondition(service, condition, say) },
     ]),
   ),
+  "mirror/faults": { kind: "keeps", run: (service, { plan, say }) => runFaults(service, plan, say) },
 }
