@@ -37,7 +37,10 @@ export const mirrorCases: Readonly<Record<string, Case>> = {
   ...Object.fromEntries(
     Object.entries(tasks).map(([name, task]): [string, Case] => [
       `mirror/${name}`,
-      { kind: task === tasks.removal ? "spoils" : "keeps", run: (service) => carryOut(service, task) },
+      {
+        kind: task === tasks.removal ? "spoils" : "keeps",
+        run: (service: MirroredService) => carryOut(service, task),
+      },
     ]),
   ),
   ...Object.fromEntries(

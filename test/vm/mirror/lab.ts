@@ -89,11 +89,7 @@ export class Lab {
   async form(): Promise<void> {
     await Promise.all([this.#startWitness(), this.onBoth((guest) => guest.boot())])
     const [invitation] = /\S{100,}/.exec(await this.#quorumbeat("witness", "invite")) ?? []
-    const waiting = this.a1.run(
-      `quorumbeat init ${invitation} --cluster office --site north --yes >/run/init.log 2>&1 || ! cat /run/init.log`,
-    )
-    const joined = this.a1.until("prints a token", "grep -o 'quorumbeat join .*' /run/init.log")
-    await Promise.all([waiting, joined.then((command) => this.a2.run(command))])
+    await this.join(this.a2, `init ${invitation} --cluster office --site north`)
     const keys = Object.entries(timings).map(([key, value]) => `${key} = ${value}`)
     const edits = [
       "/^profile\\|_ttl_ms/d",
@@ -104,6 +100,15 @@ export class Lab {
     const slower = `sed -i ${edits.map((edit) => `-e '${edit}'`).join(" ")} /etc/quorumbeat/cluster.toml`
     await this.onBoth((guest) => guest.run(`${slower} && systemctl start quorumbeat`))
     await this.healthy()
+  }
+
+  /** The other guest runs `invitation`, a command that prints a token and waits until it has been used. */
+  async join(guest: Guest, invitation: string): Promise<void> {
+    const member = this.other(guest)
+    const log = `/run/invitation-${Date.now()}.log`
+    const waiting = member.run(`quorumbeat ${invitation} --yes >${log} 2>&1 || ! cat ${log}`)
+    const printed = member.until("prints a token", `grep -o 'quorumbeat join .*' ${log}`)
+    await Promise.all([waiting, printed.then((command) => guest.run(command))])
   }
 
   async healthy(limit = patience): Promise<void> {
