@@ -70,6 +70,9 @@ export const conditions: Readonly<Record<string, Condition>> = {
   },
 }
 
+/** Only about one reset in seven meets a flush. The other conditions usually fail at the first fault. */
+const attemptsMax = 50
+
 export async function removeCondition(
   service: MirroredService,
   condition: Condition,
@@ -90,7 +93,7 @@ export async function removeCondition(
   )
   const { kinds, choices } = condition
   try {
-    await runFaults(service, { seed: 1, count: 12, kinds, choices, keepsGoing: false }, say)
+    await runFaults(service, { seed: 1, count: attemptsMax, kinds, choices, keepsGoing: false }, say)
   } catch (cause) {
     if (!condition.failure.test(reasonOf(cause))) throw cause
     return say(`     as it must: ${reasonOf(cause)}`)
