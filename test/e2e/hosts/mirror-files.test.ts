@@ -12,6 +12,7 @@ import {
   kernelProblem,
   storageProblem,
 } from "../../../node-agent/resources/directory/image.ts"
+import { Mounts } from "../../../node-agent/resources/directory/mounts.ts"
 import { copyOf, giveBack, takeIn, uncover } from "../../../node-agent/resources/directory/paths.ts"
 import { helperScript, resyncFile } from "../../../node-agent/resources/directory/resync-check.ts"
 import { firstStamp, readStamp, stampLine } from "../../../node-agent/resources/directory/stamp.ts"
@@ -148,4 +149,17 @@ test("[MD6] the kernel's helper saves the stamp before a resync, and passes othe
 test("a small image has the inodes of its whole block group, which it needs after growing", async () => {
   await image.create(32, withoutDrbd, signal)
   expect(run("tune2fs", "-l", dataImage(images))).toMatch(/^Inodes per group: +8192$/m)
+})
+
+test("[MD10] the file system in an image sends its device no flush", async () => {
+  await image.create(32, withoutDrbd, signal)
+  const device = (await image.attach(signal)).data
+  const mounts = Object.assign(new Mounts({ images } as DirectoryResource, tools), { device })
+  const flushes = () => fs.readFileSync(`/sys/block/${basename(device)}/stat`, "utf8").match(/\d+/g)?.[15]
+  await mounts.mount(signal)
+  const before = flushes()
+  fs.writeFileSync(join(mounts.root, "row"), "one", { flush: true })
+  const after = flushes()
+  run("umount", mounts.root)
+  expect(Number(after) - Number(before)).toBe(0)
 })
