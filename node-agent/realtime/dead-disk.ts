@@ -52,7 +52,10 @@ function isInTheWay(node: NodeState): boolean {
   // If the others cannot do without this node, its other services are better off where they are.
   const others = view.members.filter((id) => id !== self.id)
   const isAnotherFailing = faultyDisks(node, others).some(({ fault }) => fault === "failing")
-  return others.length > 0 && !isAnotherFailing && keepsQuorumWithout(node, view, self.id)
+  // A dead disk may keep this node from asking the witness, so its own uplink counts only as a guess.
+  const uplinks = others.map((id) => node.peers.get(id)?.health?.uplink ?? "unknown")
+  const known = uplinks.map((uplink) => (uplink === "unknown" ? node.health.uplink : uplink))
+  return !isAnotherFailing && known.some((uplink) => keepsQuorumWithout(node, view, self.id, uplink))
 }
 
 /** An ordinary exit would wait for a thread that hangs in a write. The rights expire at their deadlines. */

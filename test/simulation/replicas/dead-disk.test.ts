@@ -48,3 +48,27 @@ test("[MD7] the disk is tried early during a stop, and after one that has failed
     isMirrorStopping({ ...withMirror(world.core(1)), activations: new Map([["ledger", { phase }]]) } as never)
   expect(["running", "stopping", "failed", "stopped"].map(inPhase)).toEqual([false, true, true, false])
 })
+
+test.each([
+  ["unknown", "ok", true],
+  ["failing", "ok", true],
+  ["ok", "unknown", true],
+  ["ok", "failing", false],
+  ["unknown", "unknown", false],
+] as const)(
+  "[MD7] with its own uplink %s and the other's %s, an agent gives up: %s",
+  (own, other, givesUp) => {
+    const world = new World(replicated(calmConfigOf("1x2")), { seed: 1 })
+    world.start()
+    world.run(25_000)
+    const node = withMirror(world.core(2))
+    Object.assign(node.peers.get(nodeId(1))?.health ?? {}, { uplink: other })
+    node.health = { ...node.health, disk: "failing", uplink: own }
+    let hasEnded = false
+    const watch = new DeadDiskWatch(() => {
+      hasEnded = true
+    })
+    for (let second = 0; second < 3; second += 1) watch.check(node)
+    expect(hasEnded).toBe(givesUp)
+  },
+)

@@ -60,10 +60,16 @@ export function canBeSpared(node: ServiceState, view: View, member: NodeId, serv
   )
 }
 
-export function keepsQuorumWithout(node: ServiceState, view: View, member: NodeId): boolean {
+/** `uplink` is the connection to the witness of a node that remains. */
+export function keepsQuorumWithout(
+  node: ServiceState,
+  view: View,
+  member: NodeId,
+  uplink = node.health.uplink,
+): boolean {
   const rest = view.voters.filter((voter) => voter !== member)
   const standing = siteStanding(layoutsOf(node, view), rest).kind
-  return standing === "majority-alone" || (standing === "needs-witness" && node.health.uplink === "ok")
+  return standing === "majority-alone" || (standing === "needs-witness" && uplink === "ok")
 }
 
 /** Tracks how long the member has been waiting to be fenced. */
