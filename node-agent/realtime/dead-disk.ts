@@ -6,6 +6,7 @@
  */
 import type { ServiceConfig } from "../../protocol/configuration/cluster.ts"
 import { writeLogLine } from "../control/log-writer.ts"
+import { uplinkOf } from "../core/quorum/posts.ts"
 import { keepsQuorumWithout } from "../core/service/coordinator/unstoppable.ts"
 import type { NodeState } from "../core/state.ts"
 import { faultyDisks } from "../core/ticket/reports/disks.ts"
@@ -53,7 +54,7 @@ function isInTheWay(node: NodeState): boolean {
   const others = view.members.filter((id) => id !== self.id)
   const isAnotherFailing = faultyDisks(node, others).some(({ fault }) => fault === "failing")
   // A dead disk may keep this node from asking the witness, so its own uplink counts only as a guess.
-  const uplinks = others.map((id) => node.peers.get(id)?.health?.uplink ?? "unknown")
+  const uplinks = others.map((id) => uplinkOf(node, id))
   const known = uplinks.map((uplink) => (uplink === "unknown" ? node.health.uplink : uplink))
   return !isAnotherFailing && known.some((uplink) => keepsQuorumWithout(node, view, self.id, uplink))
 }

@@ -65,7 +65,7 @@ export function keepsQuorumWithout(
   node: ServiceState,
   view: View,
   member: NodeId,
-  uplink = node.health.uplink,
+  uplink: string = node.health.uplink,
 ): boolean {
   const rest = view.voters.filter((voter) => voter !== member)
   const standing = siteStanding(layoutsOf(node, view), rest).kind
