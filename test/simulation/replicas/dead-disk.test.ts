@@ -63,7 +63,7 @@ test.each([
     world.run(25_000)
     const node = withMirror(world.core(2))
     Object.assign(node.peers.get(nodeId(1))?.health ?? {}, { uplink: other })
-    node.health = { ...node.health, disk: "failing", uplink: own }
+    Object.assign(node.health, { disk: "failing", uplink: own })
     let hasEnded = false
     const watch = new DeadDiskWatch(() => {
       hasEnded = true

@@ -64,7 +64,6 @@ const monitors = `<operations><op id="promoted" name="monitor" role="Promoted" i
 <op id="unpromoted" name="monitor" role="Unpromoted" interval="31s"/></operations>`
 
 const configuration = `<configuration><crm_config/><nodes/><resources>
-${primitive("fence", "stonith:fence_lab", { pcmk_host_list: "a1 a2" })}
 <clone id="disks">${attributes("disks", { promotable: "true", notify: "true" }, "meta_attributes")}
 ${primitive("disk", "ocf:linbit:drbd", { drbd_resource: "data" }, monitors)}</clone>
 <group id="service">${attributes("service", { "resource-stickiness": "100" }, "meta_attributes")}
@@ -105,6 +104,10 @@ export async function startPacemaker(lab: Lab): Promise<void> {
   )
   await lab.a1.until("has a coordinator", "crm_mon -1 | grep 'Online: . a1 a2'")
   await lab.a1.run("cibadmin --replace --scope configuration --xml-pipe", { input: configuration })
+  // The fencers do not notice a device that comes with a whole new configuration.
+  const input = primitive("fence", "stonith:fence_lab", { pcmk_host_list: "a1 a2" })
+  await lab.a1.run("cibadmin --create --scope resources --xml-pipe", { input })
+  await lab.onBoth((guest) => guest.until("has its fence device", "stonith_admin -L | grep '^ *fence$'"))
 }
 
 /** Returns the primary. */
