@@ -122,7 +122,7 @@ export function failuresText(
   if (failures.length === 0) return undefined
   const cause = events.findLast(({ kind, subject }) => kind === "service-failed" && subject === name)?.detail
   const nodes = failures.map(({ node }) => node).join(" and ")
-  return `it has failed on ${nodes}: ${cause ?? "quorumbeat history says why"}`
+  return `it has failed on ${nodes}: ${cause ?? "see `quorumbeat history`"}`
 }
 
 function hasFailedEverywhere(service: ServiceEntry | undefined, { ring }: NodeStatus): boolean {
