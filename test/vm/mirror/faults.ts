@@ -168,10 +168,7 @@ async function fillRootDisk({ lab, ledger, primary, standby, draw }: Scene): Pro
   await Promise.all(victims.map((guest) => guest.run("rm -r /filler")))
 }
 
-/**
- * Writes to the mirror must complete without memory. But such a machine keeps reading its programs from the disk, so the
- * service may fail over, and clients must be served meanwhile only if one node is spared.
- */
+/** The service may fail over meanwhile, because an agent without memory is slow. */
 async function squeezeMemory({ lab, ledger, primary, standby, draw }: Scene): Promise<void> {
   const victims = draw({ "on both": lab.guests, "on the primary": [primary], "on the standby": [standby] })
   const allBut40 = "$(awk '/MemAvailable/ { print $2 - 40000 }' /proc/meminfo)K"
@@ -183,7 +180,7 @@ async function squeezeMemory({ lab, ledger, primary, standby, draw }: Scene): Pr
     primary.attempt(dirty(`${dataDirectory}/bulk`, 16)),
     ...victims.map((guest) => guest.run(dirty("/var/tmp/bulk", 48))),
   ])
-  if (victims.length === 1) await ledger.served()
+  await ledger.served()
   await Promise.all(victims.map((guest) => guest.run("umount /run/hog")))
 }
 

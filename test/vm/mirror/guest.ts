@@ -38,7 +38,7 @@ export interface Snapshot {
 export type Cable = "plugged" | "pulled" | "silent"
 
 /** In ms, for a command or a condition, in software emulation on a busy machine. */
-export const patience = 420_000
+export const patience = 300_000
 /**
  * The guests' clocks run this many times slower than the host's, so an emulated processor seems as many times faster.
  * Otherwise the agent's fixed periods and time limits leave it no time for work.
