@@ -1,6 +1,8 @@
 /** The life of the control process: its socket to the real-time process, its signals and its exit. */
 import { Socket } from "node:net"
 import { setTimeout as sleep } from "node:timers/promises"
+import { loadNative } from "../host/kernel/native.ts"
+import { lockMappedFiles } from "../host/kernel/realtime.ts"
 import { ActiveConfiguration } from "./active-configuration.ts"
 import { Control } from "./control.ts"
 import { watchFirewall } from "./firewall/watch.ts"
@@ -28,6 +30,7 @@ export function runControl(descriptor: number): void {
     if (message.kind === "setup") {
       control = new Control(message.setup, new ActiveConfiguration(message.setup), send)
       void control.connect().then(() => watchFirewall((event) => send({ kind: "event", event })))
+      void keepProgramInMemory()
     } else if (message.kind === "keep-services") keepsServices = true
     else control?.received(message)
   })
@@ -39,4 +42,13 @@ export function runControl(descriptor: number): void {
   void closed
     .then(() => (keepsServices ? sleep(answerTime) : control?.shutDown()))
     .then(() => process.exit(0))
+}
+
+/**
+ * A machine that is short of memory evicts program code, and reads it from the disk again at each use. This process
+ * would then miss its heartbeats and be replaced, which needs even more memory.
+ */
+async function keepProgramInMemory(): Promise<void> {
+  const native = await loadNative()
+  if (native.kind === "ok") lockMappedFiles(native.value)
 }

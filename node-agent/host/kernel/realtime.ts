@@ -159,7 +159,7 @@ function guardRunaway(native: Native): RealtimeItem {
 
 const mlockOnFault = 1
 
-function lockMappedFiles(native: Native | string): RealtimeItem {
+export function lockMappedFiles(native: Native | string): RealtimeItem {
   const item = (got: string, reason: string): RealtimeItem => ({
     item: "mapped-files",
     asked: "locked when touched",
