@@ -71,12 +71,12 @@ function advisedLease({ profile, timings }: Timed, size: RingSize): Millis {
 }
 
 /** The right side of a timing rule. */
-function leastFor(id: string, timings: Timings): number {
+export function leastFor(id: string, timings: Timings): number {
   const terms = timingRules.find((rule) => rule.id === id)?.right(timings) ?? []
   return terms.reduce((sum, term) => sum + term, 0)
 }
 
-function roundedUp(time: number, step: number): Millis {
+export function roundedUp(time: number, step: number): Millis {
   return millis(Math.ceil(time / step) * step)
 }
 

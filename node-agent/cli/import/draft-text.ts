@@ -14,7 +14,7 @@ import type { Draft, DraftNode, DraftService, Table } from "./draft.ts"
 const site = "main"
 
 export function draftText(draft: Draft): string {
-  const { cluster = "main", profile, nodes, checks, services, fences, questions } = draft
+  const { cluster = "main", profile, timings, nodes, checks, services, fences, questions } = draft
   const tieBreaker = hasEvenVotes(draft) ? (draft.tieBreaker ?? nodes[0]?.name) : undefined
   const parts = [
     [
@@ -24,6 +24,7 @@ export function draftText(draft: Draft): string {
     ].join("\n"),
     ...questions.map((question) => comment(`To do: ${question}`)),
     pairs({ cluster, version: 1, profile }),
+    ...(timings === undefined ? [] : [`[timings]\n${pairs(timings)}`]),
     table("site", { name: site, tie_breaker: tieBreaker }),
     ...nodes.map((node, index) => nodeTable(node, index + 1, draft)),
     ...checks.map((check) => table("check", check)),
@@ -41,11 +42,17 @@ export function hasEvenVotes({ nodes }: Draft): boolean {
   return nodes.reduce((sum, { keys }) => sum + Number(keys?.votes ?? 1), 0) % 2 === 0
 }
 
-function nodeTable({ name, links, keys }: DraftNode, id: number, { services, profile }: Draft): string {
+function nodeTable(
+  { name, links, keys }: DraftNode,
+  id: number,
+  { services, profile, timings }: Draft,
+): string {
   const needsWatchdog = services.some(
     ({ keys: { proof, nodes } }) => proof === "watchdog" && (!Array.isArray(nodes) || nodes.includes(name)),
   )
-  const seconds = watchdogSeconds(profiles[profile === "relaxed" ? profile : "industrial"].lease)
+  const seconds = watchdogSeconds(
+    timings?.lease_ms ?? profiles[profile === "relaxed" ? profile : "industrial"].lease,
+  )
   const watchdog = needsWatchdog ? { timeout_s: seconds, on_demand: true } : undefined
   const placeholder = `placeholder-${id}-`.padEnd(43, "0")
   return table("node", { id, name, site, links, public_key: placeholder, watchdog, ...keys })

@@ -30,6 +30,8 @@ export interface Draft {
   /** Undefined if the files name none. */
   readonly cluster: string | undefined
   readonly profile?: string | undefined
+  /** The keys of `[timings]`. */
+  readonly timings?: Readonly<Record<string, number>> | undefined
   readonly nodes: readonly DraftNode[]
   /** For an even number of votes, until the cluster has a witness. Defaults to the first node. */
   readonly tieBreaker?: string | undefined
