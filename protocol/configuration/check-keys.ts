@@ -23,13 +23,15 @@ const checkEvery = millis(2_000)
 /** Each run starts a process, so a shorter interval is probably a mistake in the unit. */
 const betweenRuns = milliseconds(100, bounds.resourceTimeout)
 
+const otherChecks = sorted(list("names of checks", { min: 1, max: bounds.checks }, () => plainName))
+
 /** SPEC CK. */
 export const checkKeys = {
   name: required("name", plainName, "Unique name of the check.").with({ since: 4 }),
   run: optional(
     "run",
     commandLine,
-    "Program to run, without a shell. Exit status 0 passes. A check has one of `run`, `disk` and `file`.",
+    "Program to run, without a shell. Exit status 0 passes. A check has one of `run`, `disk`, `file`, `any_of` and `stopped_by`.",
   ).with({
     ...live,
     isSecret: true,
@@ -48,6 +50,22 @@ export const checkKeys = {
     "max_age_s",
     seconds(1, 400 * 86_400),
     "With `file`: the check fails when it has not been modified for this long.",
+  ).with(watching),
+  hasStandIn: withOmittedDefault(
+    "keepalived",
+    truth,
+    false,
+    "With `run`: the program sees [a stand-in for keepalived](import.md#checks-that-stop-keepalived). Stopping that fails the check at once.",
+  ).with(watching),
+  stoppedBy: optional(
+    "stopped_by",
+    otherChecks,
+    "Checks with `keepalived = true`. This check fails when one of them stops its stand-in, until that one succeeds again.",
+  ).with(watching),
+  anyOf: optional(
+    "any_of",
+    otherChecks,
+    "Checks of which at least one must pass. They run only if they have `watch`, or a service names them.",
   ).with(watching),
   isWatched: withOmittedDefault(
     "watch",

@@ -21,6 +21,7 @@ import { awaitStart } from "../operator/first-start.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
 import { watchdogRisk } from "../operator/watchdog-risk.ts"
 import { askNode } from "../questions.ts"
+import { toleratedPause } from "./profile.ts"
 import { awaitResults, runTrial, withoutTrial } from "./trial.ts"
 
 export const applyDraft = action({
@@ -49,6 +50,7 @@ Repeating it changes nothing.`,
     const { text: current, active } = await currentFile(runtimeDirectory)
     refuseUnfinished(active)
     refuseOtherCluster(draft, active, file)
+    warnOfShorterPause(draft, active, file)
     const merged = withDraft(withoutTrial(current, active), active, new TomlEditor(readInput(file)))
     let text = withVersion(merged, active.version + 1)
     const next = valid(readEditedText(text))
@@ -135,6 +137,15 @@ async function refuseOldCluster(runtimeDirectory: string): Promise<void> {
     throw failure(
       `nothing was changed, because ${reasons.join(", and ")}. Stop the old cluster on all nodes. If it no longer has these services, add --partial`,
     )
+}
+
+function warnOfShorterPause(draft: ClusterConfig, active: ClusterConfig, file: string): void {
+  const wanted = toleratedPause(draft.timings)
+  const actual = toleratedPause(active.timings)
+  if (actual < wanted)
+    print({
+      warning: `${file} tolerates a pause of ${wanted} ms, but the running cluster only ${actual} ms. To keep the old tolerance, copy the draft's profile and [timings] into the cluster's file, and run quorumbeat config apply FILE`,
+    })
 }
 
 function refuseOtherCluster(draft: ClusterConfig, active: ClusterConfig, file: string): void {

@@ -9,8 +9,11 @@ import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { shellWord } from "../../../protocol/printable.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { usageFailure } from "../../host/output.ts"
+import { TomlEditor } from "../config/text/toml-editor.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
+import { readInput } from "../input.ts"
 import type { Given } from "../joining/questions.ts"
+import type { Table } from "./draft.ts"
 
 export interface DraftStart {
   readonly file: string
@@ -20,6 +23,8 @@ export interface DraftStart {
   readonly links: readonly string[]
   /** Undefined for the default. */
   readonly profile: string | undefined
+  /** The keys of the draft's `[timings]`. */
+  readonly timings: Table
   /** For the second node. */
   readonly joinOptions: string | undefined
 }
@@ -43,6 +48,7 @@ export function draftStart(file: string, node: string | undefined, given: Given)
     answers: { cluster: draft.name, site: self.site, link: self.links[0]?.host ?? "", address: undefined },
     links: linkTexts(self),
     profile: draft.profile === "industrial" ? undefined : draft.profile,
+    timings: Object(new TomlEditor(readInput(file)).get(["timings"])),
     joinOptions: second && joinOptions(second),
   }
 }

@@ -50,16 +50,25 @@ export async function runTrial(trial: Trial): Promise<Outcome> {
   const { text, active } = await currentFile(runtimeDirectory)
   const before = withoutTrial(text, active)
   const merged = new TomlEditor(trial.text)
-  const names = [...new Set(services.flatMap(({ require = [] }) => require))]
+  const withSources = (check: string): readonly string[] => {
+    const { anyOf, stoppedBy = [] } = next.checks?.find(({ name }) => name === check) ?? {}
+    return [check, ...(anyOf ?? stoppedBy).flatMap(withSources)]
+  }
+  const names = [...new Set(services.flatMap(({ require = [] }) => require.flatMap(withSources)))]
   const aliasOf = (check: string): string => `${prefix}${names.indexOf(check) + 1}`
   let file = new TomlEditor(before)
   for (const name of names) {
-    const table = new TomlEditor(merged.tableText(pathOf(merged, "check", name)))
-    file = file.put("check", table.set([...pathOf(table, "check", name), "name"], aliasOf(name)).text)
+    let table = new TomlEditor(merged.tableText(pathOf(merged, "check", name)))
+    const path = pathOf(table, "check", name)
+    for (const key of ["any_of", "stopped_by"]) {
+      const sources = table.get([...path, key])
+      if (Array.isArray(sources)) table = table.set([...path, key], sources.map(aliasOf))
+    }
+    file = file.put("check", table.set([...path, "name"], aliasOf(name)).text)
   }
   for (const [index, service] of services.entries()) {
     const nodes = JSON.stringify(nodesOf(next, service))
-    const require = JSON.stringify(service.require?.map(aliasOf))
+    const require = JSON.stringify([...new Set(service.require?.flatMap(withSources))].map(aliasOf))
     const keys = `name = "${prefix}${index + 1}"\nmode = "manual"\nnodes = ${nodes}\nrequire = ${require}\n`
     file = file.put("service", `[[service]]\n${keys}`)
   }

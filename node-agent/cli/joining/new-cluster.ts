@@ -183,6 +183,7 @@ async function create(
       address,
       witness: access,
       profile,
+      timings: first.draft?.timings,
       salt: randomBytes(16).toString("hex"),
     }),
     version,

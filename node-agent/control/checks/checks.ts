@@ -26,6 +26,8 @@ import { missingProgram } from "../../resources/program.ts"
 import type { RunnersOptions } from "../services/runners.ts"
 import { builtInFailure, programOf } from "./built-in.ts"
 import { type Account, accountOf } from "./command.ts"
+import { derivedRun, type Standing } from "./derived.ts"
+import { KeepalivedStandIn } from "./keepalived.ts"
 
 type Options = Pick<RunnersOptions, "config" | "node" | "runtimeDirectory" | "emit">
 
@@ -62,7 +64,7 @@ export class HealthChecks {
       this.#runners.delete(name)
     }
     for (const check of wanted.filter(({ name }) => !this.#runners.has(name))) {
-      const runner = new CheckRunner(check, this.#directory, this.#options)
+      const runner = new CheckRunner(check, this.#directory, this.#options, this.#runners)
       this.#runners.set(check.name, runner)
       const previous = this.#ended.get(check.name) ?? this.#leftovers
       this.#ended.set(
@@ -79,8 +81,12 @@ export class HealthChecks {
   }
 }
 
-class CheckRunner {
+class CheckRunner implements Standing {
   readonly check: CheckConfig
+  passes: boolean | undefined
+  hasStopped: boolean | undefined
+  readonly #others: ReadonlyMap<string, Standing>
+  readonly #standIn: KeepalivedStandIn | undefined
   readonly #directory: string
   readonly #options: Options
   readonly #aborter = new AbortController()
@@ -90,8 +96,15 @@ class CheckRunner {
   #mayLinger = true
   #lastLine = ""
 
-  constructor(check: CheckConfig, directory: string, options: Options) {
+  constructor(
+    check: CheckConfig,
+    directory: string,
+    options: Options,
+    others: ReadonlyMap<string, Standing>,
+  ) {
     this.check = check
+    this.#others = others
+    this.#standIn = check.hasStandIn ? new KeepalivedStandIn(options.runtimeDirectory, check.name) : undefined
     this.#directory = directory
     this.#options = options
   }
@@ -111,12 +124,15 @@ class CheckRunner {
     let reported = { output: "", at: monotonicNow() }
     while (!signal.aborted) {
       const begin = monotonicNow()
-      const failure = await this.#runOnce(file).catch(reasonOf)
+      const run = await this.#nextRun(file)
       if (signal.aborted) break
       const before = tally.passes
-      tally = withRun(tally, failure === undefined, check)
+      // A stopped keepalived did not wait for further failures either.
+      const limits = this.hasStopped ? { ...check, fall: 1 } : check
+      if (run !== undefined) tally = withRun(tally, run.failure === undefined, limits)
       const { passes } = tally
-      const output = passes === false ? (failure ?? reported.output) : ""
+      this.passes = passes
+      const output = passes === false ? (run?.failure ?? reported.output) : ""
       const isNews = output !== reported.output && elapsed(reported.at, begin) >= outputInterval
       if (passes !== undefined && (passes !== before || isNews)) {
         reported = { output, at: begin }
@@ -126,8 +142,17 @@ class CheckRunner {
       // Rejects only when aborted, which ends the loop.
       await sleep(rest, undefined, { signal }).catch(() => undefined)
     }
+    this.#standIn?.close()
     file.close()
     removeQuietly(outputPath(this.#directory, check.name))
+  }
+
+  async #nextRun(file: OutputFile): Promise<ReturnType<typeof derivedRun>> {
+    if (programOf(this.check).length === 0) return derivedRun(this.check, (name) => this.#others.get(name))
+    const failure = await this.#runOnce(file).catch(reasonOf)
+    const isStop = (await this.#standIn?.wasStopped()) === true
+    this.hasStopped = isStop || (this.hasStopped === true && failure !== undefined)
+    return { failure: isStop ? "it tried to stop keepalived" : failure }
   }
 
   /** Returns or throws why the run failed. Undefined if it succeeded. */
@@ -146,12 +171,13 @@ class CheckRunner {
       if (account.kind === "error") return account.error
       this.#account = account.value
     }
+    const standIn = (await this.#standIn?.prefix()) ?? []
     this.#lastLine = ""
     const outcome = await file.capture("check", (output) =>
       runOperation({
         record: { id: randomUUID(), service: name, resource: name, action: "check", boot: bootId() },
         directory: this.#directory,
-        program: [...(this.#account?.prefix ?? []), ...run],
+        program: [...standIn, ...(this.#account?.prefix ?? []), ...run],
         environment: {
           ...this.#account?.environment,
           QUORUMBEAT_CLUSTER: config.name,

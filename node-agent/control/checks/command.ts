@@ -6,6 +6,7 @@ import { asOneLine } from "../../host/programs/one-line.ts"
 import { ask } from "../../host/programs/query.ts"
 import { missingProgram } from "../../resources/program.ts"
 import { programOf } from "./built-in.ts"
+import { inOwnMounts } from "./keepalived.ts"
 
 export interface Account {
   /** Goes before a command line. Empty if the agent is that user. */
@@ -39,7 +40,13 @@ export async function accountOf(
 /** Why the check could never pass on this machine. Does not run its program. */
 export async function checkProblems(check: CheckConfig): Promise<readonly string[]> {
   const { user } = check
-  const [program = ""] = programOf(check)
+  const [program] = programOf(check)
+  if (program === undefined) return []
+  const noMounts = check.hasStandIn ? await failureOf([...inOwnMounts, "mount", "--version"]) : undefined
+  if (noMounts !== undefined)
+    return [
+      `keepalived = true needs a mount namespace; remove it if the script never stops keepalived${noMounts}`,
+    ]
   const missing = missingProgram(program)?.detail
   const problems = missing === undefined ? [] : [missing]
   if (user === undefined) return problems
@@ -47,11 +54,16 @@ export async function checkProblems(check: CheckConfig): Promise<readonly string
   if (account.kind === "error") return [...problems, account.error]
   // Only root can try what another user may do.
   if (missing !== undefined || process.getuid?.() !== 0) return problems
-  const test = [...account.value.prefix, "test", "-x", program]
-  const { status, stderr } = await ask({ program: test, timeLimit, isBare: true }).catch((cause) => ({
+  const why = await failureOf([...account.value.prefix, "test", "-x", program])
+  return why === undefined ? [] : [`user ${user} cannot run ${program}${why}`]
+}
+
+/** Undefined if the program succeeds. Otherwise its errors, if any, after a colon. */
+async function failureOf(program: readonly string[]): Promise<string | undefined> {
+  const { status, stderr } = await ask({ program, timeLimit, isBare: true }).catch((cause) => ({
     status: 1,
     stderr: reasonOf(cause),
   }))
   const why = asOneLine(stderr)
-  return status === 0 ? [] : [`user ${user} cannot run ${program}${why === "" ? "" : `: ${why}`}`]
+  return status === 0 ? undefined : why && `: ${why}`
 }

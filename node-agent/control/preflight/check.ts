@@ -94,7 +94,7 @@ export async function checkMachine(
         const problems = [...(await checkProblems(check)), ...wrappedProblems(run)].map(
           (text): MachineFinding => ({ level: "problem", subject, text, prevents }),
         )
-        const warnings = run
+        const warnings = (check.hasStandIn ? [] : run)
           .flatMap((word) => (word.startsWith("/") && keepalivedUse(word)) || [])
           .map((use): MachineFinding => ({ level: "warning", subject, ...use, prevents: [] }))
         return [...problems, ...warnings]

@@ -6,8 +6,7 @@ const scriptMax = 256 * 1_024
 /** Its process, unit, init script or PID file. A path in `/etc/keepalived` does not count. */
 export const namesKeepalived = /((?<![\w/.-])|init\.d\/)keepalived(\.service)?(?![\w/.-])|\/keepalived\.pid\b/
 
-const advice =
-  "stops keepalived, which no longer moves anything. Only the exit status counts: add `exit 1` after that command"
+const advice = "stops keepalived, which no longer moves anything. Add `keepalived = true` to the check"
 
 /** Undefined if the file cannot be read, and empty if it is no script. */
 export function readScript(path: string): string | undefined {

@@ -4,8 +4,13 @@ import { canRun } from "../interpreter.ts"
 
 const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
+/** Where a script may find its programs. */
+export function programFolders(): readonly string[] {
+  return `${process.env.PATH ?? ""}:${systemPath}`.split(":").filter(Boolean)
+}
+
 export function wrappedProblems(words: readonly string[]): readonly string[] {
-  const folders = `${process.env.PATH ?? ""}:${systemPath}`.split(":").filter(Boolean)
+  const folders = programFolders()
   return wrappedIn(words).flatMap((program) => {
     if (program.startsWith("/")) return canRun(program) ? [] : `${program} cannot be run`
     const isFound = program.includes("/") || folders.some((folder) => canRun(join(folder, program)))
@@ -24,7 +29,7 @@ function wrappedIn([first = "", ...rest]: readonly string[]): readonly string[] 
     return [...from(at), ...firstProgram(script?.slice("RUN=".length))]
   }
   if (!/^(ba|da)?sh$/.test(wrapper) || rest[0] !== "-c") return []
-  return rest[1]?.startsWith('"$@"') ? from(3) : firstProgram(rest[1])
+  return /^"\$@"|; exec "\$@"$/.test(rest[1] ?? "") ? from(3) : firstProgram(rest[1])
 }
 
 /** Only an absolute path is certainly no builtin, and the script must not carry on without it. */

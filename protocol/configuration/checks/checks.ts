@@ -44,7 +44,7 @@ export function checkDraft(draft: Draft, kinds: Kinds): void {
     checkClone(service, kinds)
     checkCompanions(draft, service)
   }
-  for (const check of draft.checks) checkHealthCheck(check)
+  for (const check of draft.checks) checkHealthCheck(check, draft.checks)
   checkLinkThresholds(draft)
   checkTimings(draft)
 }
@@ -274,11 +274,21 @@ function checkCompanions(draft: Draft, service: ServiceDraft): void {
   }
 }
 
-function checkHealthCheck({ table, isWatched }: Draft["checks"][number]): void {
-  const [first, second] = ["run", "disk", "file"].filter((key) => has(table, key))
+function checkHealthCheck(
+  { table, isWatched, anyOf, stoppedBy }: Draft["checks"][number],
+  all: Draft["checks"],
+): void {
+  const [first, second] = ["run", "disk", "file", "any_of", "stopped_by"].filter((key) => has(table, key))
   if (first === undefined) refuse(table, "run", "found none of run, disk and file, expected one of them")
+  for (const name of anyOf ?? [])
+    if (!all.some((other) => other.name === name && !has(other.table, "any_of")))
+      refuse(table, "any_of", `found ${name}, expected the name of a check without any_of`)
+  for (const name of stoppedBy ?? [])
+    if (!all.some((other) => other.name === name && other.hasStandIn))
+      refuse(table, "stopped_by", `found ${name}, expected the name of a check with keepalived = true`)
   if (second !== undefined) refuse(table, second, `found ${first} too, expected only one of them`)
-  for (const [key, needed] of Object.entries({ full_percent: "disk", max_age_s: "file", file: "max_age_s" }))
+  const companions = { full_percent: "disk", max_age_s: "file", file: "max_age_s", keepalived: "run" }
+  for (const [key, needed] of Object.entries(companions))
     if (has(table, key) && !has(table, needed))
       refuse(table, key, `found it without ${needed}, expected both`)
   if (has(table, "nodes") && isWatched === false)

@@ -34,12 +34,15 @@ export interface NewCluster {
   /** Virtual IP with its prefix length. */
   readonly address: string | undefined
   readonly profile?: string | undefined
+  /** Keys of `[timings]`, which prevail over the recommended ones. */
+  readonly timings?: Readonly<Record<string, unknown>> | undefined
   readonly salt?: string
 }
 
 export const referenceComment = `# \`man 5 quorumbeat\` and ${docsDirectory}/reference/configuration.md describe every key.`
 
-export function newClusterText({ name, node, witness, address, profile, salt }: NewCluster): string {
+export function newClusterText(cluster: NewCluster): string {
+  const { name, node, witness, address, profile, timings = {}, salt } = cluster
   const parts = [
     `# Quorumbeat cluster configuration, the same file on every node.\n${referenceComment}`,
     `cluster = ${inline(name)}\nversion = 1${profile === undefined ? "" : `\nprofile = ${inline(profile)}`}`,
@@ -51,7 +54,10 @@ export function newClusterText({ name, node, witness, address, profile, salt }: 
     nodeTable(1, node),
     address && virtualIp("address", address),
   ]
-  return `${parts.filter((part) => part !== undefined && part !== "").join("\n\n")}\n`
+  let text = `${parts.filter((part) => part !== undefined && part !== "").join("\n\n")}\n`
+  for (const [key, value] of Object.entries(timings))
+    text = new TomlEditor(text).set(["timings", key], value).text
+  return text
 }
 
 function witnessTable({ url, publicKey }: NonNullable<NewCluster["witness"]>): string {
