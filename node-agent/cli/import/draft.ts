@@ -50,7 +50,7 @@ export interface Place {
 
 /**
  * `kept`: has the same effect. `changed`: has a counterpart that differs. `lost`: has none, or needs none.
- * `refused`: cannot be expressed safely, so the service that depends on it is not in the draft.
+ * `refused`: cannot be expressed safely, so the service that depends on it is left out, or is in manual mode.
  */
 export const verdicts = ["kept", "changed", "lost", "refused"] as const
 export type ImportStatus = (typeof verdicts)[number]
@@ -90,6 +90,10 @@ export function reviewsOf(ledger: readonly LedgerEntry[]): readonly string[] {
 export interface Imported {
   readonly draft: Draft
   readonly ledger: readonly LedgerEntry[]
+  /** Commands for what `cluster.toml` cannot hold, such as receivers. They need the running cluster. */
+  readonly commands?: readonly string[]
+  /** What to do at the cut-over, if a part of the old product keeps running. */
+  readonly stop?: string | undefined
 }
 
 /** The addresses of `--link`, by node. They replace those that the files give. */

@@ -49,14 +49,14 @@ export interface Source {
 /** Returns the exit status. */
 export async function runImport(source: Source, values: Values<typeof importOptions>): Promise<number> {
   const links = givenLinks(values.link)
-  const { draft: read, ledger } = await source.read(links)
+  const { draft: read, ledger, commands = [], stop = source.stop } = await source.read(links)
   const whole = completed(read, links, values.cluster)
   const draft = await withFencing(whole, checked(draftText(whole), ledger), values["shared-data"])
   const text = draftText(draft)
   const config = checked(text, ledger)
   write(values.output, text, values.force)
   const isRefused = ledger.some(({ verdict }) => verdict === "refused")
-  const steps = nextSteps(config, draft, values.output, source.stop)
+  const steps = nextSteps(config, draft, values.output, { stop, commands })
   noteFields({ draft: values.output, cluster: config.name, ledger, questions: draft.questions })
   const counts = verdicts.map((each) => `${ledger.filter(({ verdict }) => verdict === each).length} ${each}`)
   const services = draft.services.map(({ name }) => name).join(", ") || "none"
@@ -151,7 +151,12 @@ function ledgerLines(ledger: readonly LedgerEntry[]): readonly string[] {
   return aligned(rows, ["refused".length, placeWidth])
 }
 
-function nextSteps(config: ClusterConfig, draft: Draft, output: string, stop: string): readonly string[] {
+function nextSteps(
+  config: ClusterConfig,
+  draft: Draft,
+  output: string,
+  { stop, commands }: { readonly stop: string; readonly commands: readonly string[] },
+): readonly string[] {
   if (draft.services.length === 0) return ["The draft has no service, so keep the old cluster running."]
   const [first, ...others] = config.nodes
   const trial = config.services.some(({ require }) => require?.length) ? " --run-checks" : ""
@@ -168,6 +173,7 @@ function nextSteps(config: ClusterConfig, draft: Draft, output: string, stop: st
     ...aligned([
       ["", here, `quorumbeat init${invitation} --draft ${file} --node ${first?.name}`],
       ...joins,
+      ...commands.map((command) => ["", here, oneLine(command)]),
       ["", `on ${first?.name}, to check all nodes:`, `quorumbeat import apply ${file}${trial}`],
     ]),
     "Then cut over (docs/how-to/migrate/keepalived-pacemaker.md has the way back):",

@@ -109,6 +109,7 @@ export class KeepalivedStandIn {
     chmodSync(directory, 0o755)
     const path = join(directory, name)
     if (readOptional(path) !== text) replaceFileNow(path, text, { mode: 0o755, survives: "nothing" })
+    chmodSync(path, 0o755)
     return path
   }
 }

@@ -10,7 +10,7 @@ const pathsMax = 1_000
 /** Matching a name takes time in its length to this power. */
 const starsMax = 3
 
-/** Sorted as by glob(3). Only a wildcard in an existing directory may match nothing. */
+/** Sorted as by glob(3). Empty if there is no such file. */
 export function includedFiles(pattern: string, place: Place, mainFile: string): readonly string[] {
   if (pattern.length > patternMax) throw inputFailure(place, `include: longer than ${patternMax} characters`)
   return alternatives(pattern, place).flatMap((each) => {
@@ -22,8 +22,7 @@ export function includedFiles(pattern: string, place: Place, mainFile: string): 
       if (wildcard === -1 ? kindOf(fixed) === "file" : kindOf(fixed) === "directory")
         return wildcard === -1 ? [fixed] : matches(fixed, parts.slice(wildcard), place)
     }
-    const expected = join(...(candidates[0] ?? []))
-    throw inputFailure(place, `include: found no ${expected}; copy it from the node, or remove the line`)
+    return []
   })
 }
 

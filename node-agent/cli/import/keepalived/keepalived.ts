@@ -8,9 +8,14 @@ import {
   type LedgerEntry,
   Names,
   reviewsOf,
+  withoutReview,
 } from "../draft.ts"
+import { type Tolerance, toleranceFor } from "../profile.ts"
+import { Checks, requiring, withStopCheck } from "./checks.ts"
 import { entriesOf, type Note, Notes } from "./ledger.ts"
 import type { ReadFile } from "./lines.ts"
+import { balancerCheck, isBalanced, keepBalancer, noteBalancer } from "./lvs.ts"
+import { mailCommand } from "./mail.ts"
 import {
   descendants,
   isTemplate,
@@ -21,7 +26,7 @@ import {
   templateAdvice,
 } from "./node-file.ts"
 import { nodesOf } from "./nodes.ts"
-import { Checks, matched, serviceOf } from "./services.ts"
+import { matched, serviceOf } from "./services.ts"
 import { named } from "./syntax.ts"
 
 /** `paths` has the file of each node. */
@@ -30,67 +35,95 @@ export function importKeepalived(
   links: GivenLinks,
   read: ReadFile,
 ): Imported {
-  const files = [...paths].map(([node, path]) => readNodeFile(node, path, read))
-  const statements = files.flatMap((file) => file.statements)
-  const routers = matched(files.flatMap(rolesOf))
   const general = new Notes()
+  const files = [...paths].map(([node, path]) => readNodeFile(node, path, read, general))
+  const statements = files.flatMap((file) => file.statements)
+  const entries = files.flatMap((file) => file.entries)
+  const routers = withinBounds(matched(files.flatMap((file) => rolesOf(file, general))), general)
   for (const each of statements.filter(isTemplate)) general.refuse(each, templateAdvice)
-  if (routers.length === 0 && general.all.length === 0)
+  if (routers.length === 0 && !general.all.some(isRefusal)) {
+    const hints = entries
+      .filter(({ verdict }) => verdict !== "kept")
+      .map(({ file, line, setting, reason }) => `\n${file}:${line}: ${setting} ${reason}`)
     throw usageFailure(
-      `${[...paths.values()].join(", ")}: found no vrrp_instance, so there is nothing to import`,
+      `${[...paths.values()].join(", ")}: found no vrrp_instance, so there is nothing to import${hints.join("")}`,
     )
+  }
   const nodes = nodesOf([...paths.keys()], routers, links, general)
   const withoutFile = nodes.map(({ name }) => name).filter((name) => !paths.has(name))
   const names = new Names()
   const checks = new Checks()
-  const services: DraftService[] = []
-  const [accepted, refused]: [Role[], Role[]] = [[], []]
-  for (const roles of routers) {
-    const service = serviceOf(names.take(roles[0]?.name ?? ""), roles, withoutFile, checks)
-    if (services.length === bounds.services || checks.usedBy([...services, service]).length > bounds.checks)
-      for (const { block, notes } of roles)
-        notes.refuse(
-          block,
-          `a cluster has at most ${bounds.services} services and ${bounds.checks} checks; join instances in sync groups`,
-        )
-    const isRefused = roles.some(({ notes }) => notes.all.some(({ verdict }) => verdict === "refused"))
-    ;(isRefused ? refused : accepted).push(...roles)
-    if (!isRefused) services.push(service)
-  }
-  const notes = [...general.all, ...accepted.flatMap((role) => role.notes.all)]
-  const omitted = notesOfRefused(refused, notes)
-  const ledger = ledgerOf(files, [...notes, ...omitted])
+  const services = routers
+    .map((roles) => {
+      const service = serviceOf(names.take(roles[0]?.name ?? ""), roles, withoutFile, checks)
+      const whole = isBalanced(roles, files)
+        ? requiring(service, checks.add("lvs-runs", balancerCheck))
+        : service
+      const isIncomplete = entries.some(isRefusal) || roles.some(({ notes }) => notes.all.some(isRefusal))
+      return isIncomplete ? heldBack(whole, general) : whole
+    })
+    .map((service) => withStopCheck(service, checks))
+  noteBalancer(files, nodes, general)
+  const addMail = mailCommand(files, general)
+  const { profile, timings } = toleranceOf(routers, files, general)
+  const allNotes = [general, ...routers.flat().map((role) => role.notes)]
+  const notes = allNotes.flatMap(({ all }) => all)
   const questions = [
-    ...questionsOn(files, withoutFile, refused),
-    ...accepted.flatMap((role) => role.notes.questions),
-    ...differencesIn(
-      [...files.flatMap(({ entries }) => entries), ...entriesOf(statements, [...notes, ...omitted])],
-      omitted,
-    ),
+    ...questionsOn(files, withoutFile),
+    ...allNotes.flatMap((each) => each.questions),
+    ...differencesIn([...entries, ...entriesOf(statements, notes)]),
   ]
   return {
     draft: {
       cluster: undefined,
+      profile,
+      timings,
       nodes,
-      checks: checks.usedBy(services),
+      checks: checks.tables,
       services,
       fences: [],
       questions: [...new Set(questions)],
     },
-    ledger,
+    ledger: ledgerOf(files, notes),
+    commands: addMail === undefined ? [] : [addMail],
+    stop: routers.some((roles) => isBalanced(roles, files)) ? keepBalancer : undefined,
   }
 }
 
-/** Nothing of a refused service is kept, unless another service uses it too. */
-function notesOfRefused(roles: readonly Role[], others: readonly Note[]): readonly Note[] {
-  const refusals = roles.flatMap(({ notes }) => notes.all.filter(({ verdict }) => verdict === "refused"))
-  const judged = new Set([...others, ...refusals].map(({ statement }) => statement))
-  const rest = roles.flatMap(({ name, block, instances, notes }) =>
-    [...notes.all.map(({ statement }) => statement), ...[block, ...instances].flatMap(descendants)]
-      .filter((statement) => !judged.has(statement))
-      .map((statement): Note => ({ statement, verdict: "lost", reason: `${name} is not in the draft` })),
+type Routers = readonly (readonly Role[])[]
+
+function isRefusal({ verdict }: Pick<Note, "verdict">): boolean {
+  return verdict === "refused"
+}
+
+function withinBounds(routers: Routers, notes: Notes): Routers {
+  for (const { name, block, instances } of routers.slice(bounds.services).flat())
+    for (const part of new Set([block, ...instances].flatMap(descendants)))
+      if (part === block)
+        notes.refuse(part, `a cluster has at most ${bounds.services} services; join instances in sync groups`)
+      else notes.add(part, "lost", withoutReview(`${name} is not in the draft`))
+  return routers.slice(0, bounds.services)
+}
+
+/** A service that lacks a check or a script must not start or move until the operator has looked at it. */
+function heldBack(service: DraftService, notes: Notes): DraftService {
+  notes.questions.push(
+    `${service.name} lacks what is refused, so it has mode = "manual", and neither starts nor fails over by itself. Add what is missing, or decide to do without it, and delete that line.`,
   )
-  return [...refusals, ...rest]
+  return { ...service, keys: { ...service.keys, mode: "manual" } }
+}
+
+/** A cluster has one set of timings, so the most patient backup counts. */
+function toleranceOf(routers: Routers, files: readonly NodeFile[], notes: Notes): Tolerance {
+  const tolerance = toleranceFor(Math.max(0, ...routers.flat().map(({ masterDown }) => masterDown)))
+  const lines = routers.flat().flatMap(({ instances }) => instances.flatMap(({ children }) => children))
+  for (const line of [
+    ...named(lines, "advert_int", "down_timer_adverts"),
+    ...files.map(({ globals }) => globals.get("vrrp_down_timer_adverts")),
+  ])
+    notes.add(line, "changed", withoutReview(tolerance.reason))
+  notes.questions.push(...tolerance.questions)
+  return tolerance
 }
 
 /** Nodes may share a file, whose entries are listed once. */
@@ -122,21 +155,14 @@ function ledgerOf(files: readonly NodeFile[], notes: readonly Note[]): readonly 
 }
 
 /** The settings that behave differently. `questionsOn` has the others. */
-function differencesIn(ledger: readonly LedgerEntry[], omitted: readonly Note[]): readonly string[] {
-  const ofRefused = new Set(omitted.map(({ reason }) => reason))
+function differencesIn(ledger: readonly LedgerEntry[]): readonly string[] {
   const different = ledger.filter(
-    ({ setting, reason }) =>
-      !ofRefused.has(reason) &&
-      !/^(virtual_server |static_(ipaddress|routes|rules))|: use_vmac$/.test(setting),
+    ({ setting }) => !/^(virtual_server |static_(ipaddress|routes|rules))|: use_vmac$/.test(setting),
   )
   return reviewsOf(different)
 }
 
-function questionsOn(
-  files: readonly NodeFile[],
-  withoutFile: readonly string[],
-  refused: readonly Role[],
-): readonly string[] {
+function questionsOn(files: readonly NodeFile[], withoutFile: readonly string[]): readonly string[] {
   const statements = files.flatMap((file) => file.statements)
   const has = (...keywords: readonly string[]): boolean =>
     named(statements.flatMap(descendants), ...keywords).length > 0
@@ -147,13 +173,9 @@ function questionsOn(
       `there is no file of ${withoutFile.join(", ")}, so it comes last in every service, with the same interfaces and scripts. Add NAME=FILE for it.`,
     strangers.length > 0 &&
       `the files have lines for @${strangers.join(", @")}. If that is one of the nodes, use it as the NAME of its file.`,
-    has("virtual_server") &&
-      "virtual_server is not imported. Keep it in keepalived: at the cut-over, remove the VRRP blocks and reload keepalived instead of stopping it.",
     has("static_ipaddress", "static_routes", "static_rules") &&
       "keepalived removes its static addresses, routes and rules when it stops. Move them to the network configuration first.",
     has("use_vmac") &&
       "the addresses will have the MAC address of their node. Neighbours must accept gratuitous ARP.",
-    refused.length > 0 &&
-      `the draft lacks ${[...new Set(refused.map(({ name }) => name))].join(", ")}. Change what is refused in a copy of the files and import again, or leave it to keepalived.`,
   ].filter((question) => question !== false)
 }

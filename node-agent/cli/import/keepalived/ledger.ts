@@ -1,22 +1,38 @@
 /** Gives every statement of the input at least one entry. Entries quote only keywords and names. */
-import type { ImportStatus, LedgerEntry, Remark } from "../draft.ts"
+import { type Explanation, type ImportStatus, type LedgerEntry, type Remark, remarkOf } from "../draft.ts"
 import { isKeyword, needless, remarkOn } from "./remarks.ts"
 import type { Statement } from "./syntax.ts"
 
-export interface Note {
+export interface Note extends Remark {
   readonly statement: Statement
-  readonly verdict: ImportStatus
-  readonly reason: string
 }
 
-/** Collects the notes about one service, which are true only if no part of it is refused. */
+/** Collects the notes about one service. */
 export class Notes {
   readonly all: Note[] = []
   readonly questions: string[] = []
 
   /** Does nothing for a setting that the file does not have. */
-  add(statement: Statement | undefined, verdict: ImportStatus, reason: string): void {
-    if (statement !== undefined) this.all.push({ statement, verdict, reason })
+  add(statement: Statement | undefined, verdict: ImportStatus, why: Explanation): void {
+    if (statement !== undefined) this.all.push({ statement, ...remarkOf(verdict, why) })
+  }
+
+  /** For a line that had no effect. Returns nothing, like `refuse`. */
+  ignore(statement: Statement, why: string): undefined {
+    this.add(statement, "lost", `${why}, so keepalived ignores it too`)
+  }
+
+  /** The value of a setting. Undefined if it is missing or invalid, so that the default applies. */
+  number(
+    statement: Statement | undefined,
+    min: number,
+    max: number,
+    text = statement?.values[0],
+  ): number | undefined {
+    const number = /^[-+]?\d{0,10}\.?\d{1,10}$/.test(text ?? "") ? Number(text) : Number.NaN
+    if (number >= min && number <= max) return number
+    this.add(statement, "changed", `expected a number from ${min} to ${max}, so the default applies`)
+    return undefined
   }
 
   /** Returns nothing, so that a caller can return it in place of what was refused. */
@@ -33,12 +49,14 @@ export function entriesOf(
   const entries: (LedgerEntry & Remark)[] = []
   const visit = (statement: Statement, path: string): void => {
     const { file, line, keyword, values, parent, children } = statement
-    const own = noted.get(statement) ?? []
+    const all = noted.get(statement) ?? []
+    const differs = all.some(({ verdict }) => verdict === "changed" || verdict === "refused")
+    const own = all.filter(({ verdict }) => !(differs && verdict === "kept"))
     const isReplaced = own.length === 0 && repeated(parent).has(keyword)
     const setting = `${path}${labelOf(statement)}`
     const remark = isReplaced ? needless("another line sets it") : remarkOn(statement)
     if (own.length === 0) entries.push({ ...remark, file, line, setting })
-    for (const { verdict, reason } of own) entries.push({ verdict, file, line, setting, reason })
+    for (const { statement: _, ...note } of own) entries.push({ ...note, file, line, setting })
     if (isKeyword(keyword))
       for (const word of values.slice(1).filter(isKeyword))
         entries.push({ verdict: "lost", file, line, setting: `${path}${word}`, reason: secondKeyword })

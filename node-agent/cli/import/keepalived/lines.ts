@@ -136,7 +136,10 @@ class Expansion implements Expanded {
       ...place,
       setting: "include",
       ...(files.length === 0
-        ? { verdict: "lost", reason: "matches no file; check that all files were copied" }
+        ? {
+            verdict: /[*?[]/.test(pattern) ? "lost" : "refused",
+            reason: "matches no file; check that all files were copied",
+          }
         : { verdict: "kept", reason: `read ${files.join(", ")}` }),
     })
     for (const file of files) {

@@ -1,7 +1,7 @@
 /** The nodes and their addresses, from `--link` and the unicast settings. */
 import { isLinkLocal, parseUdpAddress } from "../../../../protocol/configuration/address.ts"
 import { bracketed } from "../../../host/joining/new-node.ts"
-import { type DraftNode, type GivenLinks, inputFailure, Names } from "../draft.ts"
+import { type DraftNode, type GivenLinks, Names } from "../draft.ts"
 import type { Notes } from "./ledger.ts"
 import type { Role } from "./node-file.ts"
 import { networkOf } from "./resources.ts"
@@ -66,10 +66,8 @@ function sourceOf(instance: Statement): Statement | undefined {
 
 /** Undefined for an address that cannot be a link. */
 function hostOf(line: Statement): string | undefined {
-  if (line.keyword.startsWith("~")) return undefined
   const network = networkOf(line.parent?.keyword === "unicast_peer" ? line.keyword : (line.values[0] ?? ""))
-  if (network === undefined) throw inputFailure(line, "expected an IP address, for example 10.0.0.1")
-  return isLinkLocal(network.host) ? undefined : network.host
+  return network === undefined || isLinkLocal(network.host) ? undefined : network.host
 }
 
 /** A node that names no source has the one address that the others send to and it does not. */

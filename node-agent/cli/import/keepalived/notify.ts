@@ -2,9 +2,8 @@
 import type { Table } from "../draft.ts"
 import type { Notes } from "./ledger.ts"
 import type { NodeFile } from "./node-file.ts"
-import { programOf, wrapped } from "./programs.ts"
+import { accountOf, programOf, wrapped } from "./programs.ts"
 import { type Statement, setting } from "./syntax.ts"
-import { asRoot } from "./tracks.ts"
 
 const stateOfKey = { start: "MASTER", stop: "BACKUP", fault: "FAULT", shutdown: "STOP" }
 const nothing = ["/bin/true"]
@@ -49,18 +48,25 @@ function lineOf(
 ): readonly string[] | undefined {
   const program = statement && programOf(statement, file.secrets, notes)
   if (statement === undefined || program === undefined) return undefined
+  const account = accountOf(statement, statement.values.slice(1), file.globals, notes)
+  if (account === undefined) return undefined
   notes.add(statement, "changed", awaited)
   if (program.change !== undefined) notes.add(statement, "changed", program.change)
   const words = [...program.words, ...more]
-  const [user, group] =
-    statement.values.length > 1 ? statement.values.slice(1) : (file.scriptUser?.values ?? [])
-  if (user === undefined) notes.questions.push(asRoot)
-  else if (statement.values.length === 1) notes.add(file.scriptUser, "kept", "user of a command")
-  if (user === undefined || (user === "root" && (group ?? user) === user)) return words
-  if (![user, group ?? user].every((name) => /^[A-Za-z_][\w.-]*$/.test(name)))
-    return notes.refuse(statement, "expected a user after the script; put a command with arguments in quotes")
-  return wrapped(["/sbin/runuser", "-u", user, ...(group === undefined ? [] : ["-g", group]), "--"], words)
+  const { user, group } = account
+  if (user === "root" && (group ?? user) === user) return words
+  const asUser = wrapped(
+    ["/sbin/runuser", "-u", user, ...(group === undefined ? [] : ["-g", group]), "--"],
+    words,
+  )
+  if (statement.values.length === 1) return asUser
+  notes.add(statement, "changed", notArguments)
+  const exists = `getent passwd ${user}${group === undefined ? "" : ` && getent group ${group}`}`
+  return ["/bin/sh", "-c", `{ ${exists}; } >/dev/null || exit 0; exec "$@"`, "sh", ...asUser]
 }
+
+const notArguments =
+  "as in keepalived, the words after the script are its user and group, and it is skipped if they do not exist; arguments belong inside the quotes"
 
 const awaited =
   "the agent waits for the script, and kills it after 20 s; for a slower one, raise start_timeout_ms and stop_timeout_ms"

@@ -7,9 +7,9 @@ export function needless(why: string): Remark {
   return remarkOf("lost", notNeeded(why))
 }
 
-const stays = "keep it in keepalived, without the VRRP blocks"
+const stays = "keep it in keepalived, without VRRP"
 const loadBalancer = `Quorumbeat is no load balancer; ${stays}`
-const mail = "send notifications with alerts; see `quorumbeat alerts add --help`"
+const mail = needless("the rules of the alerts decide what is sent, and when")
 export const unknownKeyword = "unknown at this place; check it with `keepalived -t`"
 const unused = needless("no imported instance tracks it")
 
@@ -20,13 +20,12 @@ const blocks: readonly (readonly [RegExp, string | Remark])[] = [
   [/^(vrrp_script|vrrp_track_process|(vrrp_)?track_file)$/, unused],
   [/^bfd_instance$/, `Quorumbeat has no BFD; ${stays}`],
   [/^authentication$/, needless("the ring key encrypts all heartbeats")],
-  [/^notification_email$/, mail],
   [/^(garp_group|linkbeat_interfaces|interface_up_down_delays)$/, needless("tunes keepalived itself")],
 ]
 
 const settings: readonly (readonly [RegExp, string | Remark])[] = [
   [/^global_defs$/, needless("only holds other settings")],
-  [/^(smtp_\w+|notification_email_from|no_email_faults|no_checker_emails)$/, mail],
+  [/^(smtp_\w+|no_email_faults|no_checker_emails)$/, mail],
   [/^(lvs_(?!id)\w+|checker_\w+|nftables_ipvs\w*|rs_init_notifies|net_namespace_ipvs)$/, loadBalancer],
   [/^(enable_(snmp\w*|traps|dbus)|snmp_socket|dbus_\w+)$/, "use the metrics and `quorumbeat status --json`"],
   [/^((vrrp_)?notify_(fifo\w*|priority_changes)|fifo_write_\w+)$/, "nothing is written to the FIFO"],
@@ -44,7 +43,6 @@ const settings: readonly (readonly [RegExp, string | Remark])[] = [
   [/^vrrp_startup_delay$/, "the agent does not wait; order its unit after what it needs"],
   [/^(vrrp_)?garp_master_refresh$/, "the agent decides when it repeats its gratuitous ARP"],
   [/^state$/, needless("the cluster chooses the owner")],
-  [/^(advert_int|(vrrp_)?down_timer_adverts)$/, needless("the profile sets the heartbeat")],
   [/^(router_id|lvs_id)$/, needless("nodes have names")],
   [/^script_user$/, needless("no imported script runs as this user")],
   [/^default_interface$/, needless("applies to static addresses")],

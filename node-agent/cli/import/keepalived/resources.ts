@@ -1,6 +1,6 @@
 /** Turns the addresses and routes of an instance into resources. */
 import { isLinkLocal, parseAddress } from "../../../../protocol/configuration/address.ts"
-import { inputFailure, type Table } from "../draft.ts"
+import type { Table } from "../draft.ts"
 import type { Notes } from "./ledger.ts"
 import { linesOf, named, type Statement, setting } from "./syntax.ts"
 import { deviceOf } from "./tracks.ts"
@@ -23,13 +23,15 @@ export function identityOf({ host, device }: Address): string {
 
 export function addressesOf(instance: Statement, notes: Notes): readonly Address[] {
   for (const block of named(instance.children, ...addressBlocks)) {
-    if (block.values.length > 0) throw inputFailure(block, `${block.keyword}: expected its addresses in { }`)
+    if (block.values.length > 0) notes.refuse(block, "expected its addresses in { }")
     notes.add(block, "kept", 'resources of kind "ip"')
   }
   const own = setting(instance, "interface")
-  const addresses = linesOf(instance, ...addressBlocks).flatMap(
-    (line) => addressOf(line, own && deviceOf(own), notes) ?? [],
-  )
+  const usual = own && deviceOf(own, notes)
+  const lines = linesOf(instance, ...addressBlocks)
+  const addresses = lines.flatMap((line) => addressOf(line, usual, notes) ?? [])
+  if (addresses.length === 0)
+    for (const line of lines) notes.refuse(line, "the instance is left without an address")
   if (addresses.some(({ device }) => device === own?.values[0]))
     notes.add(own, "kept", "device of the addresses")
   else notes.add(own, "lost", "has none of the addresses, so its carrier is not watched")
@@ -39,17 +41,20 @@ export function addressesOf(instance: Statement, notes: Notes): readonly Address
 function addressOf(line: Statement, usual: string | undefined, notes: Notes): Address | undefined {
   if (line.keyword.startsWith("~")) return undefined
   const network = networkOf(line.keyword)
-  if (network === undefined || network.prefix === 0)
-    throw inputFailure(line, "expected an IP address, for example 10.0.0.50/24")
+  if (network === undefined || network.prefix === 0) return notes.ignore(line, "it is no IP address")
   let device = usual
   for (let at = 0; at < line.values.length; at += 1) {
     const word = line.values[at] ?? ""
-    if (word === "dev") device = deviceOf(line, line.values[at + 1] ?? "")
+    if (word === "dev") device = deviceOf(line, notes, line.values[at + 1] ?? "")
     else if (word === "peer") notes.refuse(line, "peer: there are no point-to-point addresses")
     else if (withValue.includes(word) || flags.includes(word))
       notes.add(line, "lost", `${word}: the address is added without it`)
     else
-      throw inputFailure(line, `word ${at + 2}: expected an option such as dev, and one address on each line`)
+      notes.add(
+        line,
+        "changed",
+        `word ${at + 2} is no option, and is ignored; give each address a line of its own`,
+      )
     if (word === "dev" || withValue.includes(word)) at += 1
   }
   if (/^(127\.|169\.254\.|0\.|2(2[4-9]|[3-5]\d)\.|ff..:|::1?$)/.test(network.host))
@@ -79,15 +84,41 @@ const routeParameters: ReadonlyMap<string, string> = new Map(
 )
 
 export function routesOf(instance: Statement, notes: Notes): readonly Table[] {
-  for (const block of named(instance.children, "virtual_routes"))
-    notes.add(block, "kept", 'resources of kind "ocf"')
-  for (const block of named(instance.children, "virtual_rules"))
-    notes.refuse(block, "no resource adds routing rules; add them in notify_master, or permanently")
-  return linesOf(instance, "virtual_routes")
-    .map((line) => routeOf(line, notes))
-    .filter((route) => route !== undefined)
+  for (const block of named(instance.children, "virtual_routes", "virtual_rules"))
+    notes.add(block, "changed", "resources, so the service moves if one cannot be added")
+  return [
+    ...linesOf(instance, "virtual_routes").map(
+      (line) => routeOf(line, notes) ?? ipCommand("route", line, notes),
+    ),
+    ...linesOf(instance, "virtual_rules").map((line) => ipCommand("rule", line, notes)),
+  ].filter((route) => route !== undefined)
 }
 
+/** keepalived has taken its syntax from ip(8). */
+function ipCommand(object: "route" | "rule", line: Statement, notes: Notes): Table | undefined {
+  const words = [line.keyword, ...line.values].filter((word) => word !== "no_track")
+  if (words.length > 50 || words.some((word) => !/^\w[\w.:/-]{0,63}$|^::\/0$/.test(word) || word === "or"))
+    return notes.refuse(line, `\`ip ${object}\` does not know this form; add it in notify_master`)
+  const ip = `ip ${words.some((word) => word.includes(":")) ? "-6 " : ""}${object}`
+  const run = (script: string): readonly string[] => [
+    "/bin/sh",
+    "-c",
+    script,
+    "sh",
+    ...words.map((word) => (word === "gw" ? "via" : word)),
+  ]
+  // A stop must also succeed if the kernel has removed the route with its address.
+  const remove = `${ip} delete "$@" 2>/dev/null`
+  notes.add(line, "changed", `added by \`ip ${object}\`, and not restored if another program removes it`)
+  return {
+    kind: "command",
+    name: object,
+    start: run(`${remove}; ${ip} add "$@"`),
+    stop: run(`${remove}; true`),
+  }
+}
+
+/** Undefined if ocf:heartbeat:Route cannot express it. */
 function routeOf(line: Statement, notes: Notes): Table | undefined {
   const words = [line.keyword, ...line.values].filter((word) => word !== "no_track")
   const parameters: Record<string, string> = {}
@@ -99,16 +130,11 @@ function routeOf(line: Statement, notes: Notes): Table | undefined {
     const isValid = ["device", "table"].includes(name)
       ? /^\w[\w.-]*$/.test(value)
       : networkOf(value) !== undefined
-    if (name in parameters || !(isValid || isDefault))
-      return notes.refuse(
-        line,
-        "ocf:heartbeat:Route knows only to, via, dev, src and table; add the route in notify_master",
-      )
+    if (name in parameters || !(isValid || isDefault)) return undefined
     parameters[name] = value
   }
   const { destination = "", gateway, device } = parameters
-  if (destination === "" || (gateway ?? device) === undefined)
-    return notes.refuse(line, "a route needs a destination, and via or dev")
+  if (destination === "" || (gateway ?? device) === undefined) return undefined
   if (destination.startsWith("default"))
     parameters.destination = destination === "default6" || gateway?.includes(":") ? "::/0" : "0.0.0.0/0"
   notes.add(line, "changed", "ocf:heartbeat:Route, from the package resource-agents")

@@ -1,10 +1,11 @@
 /** Joins the roles that the nodes have in one virtual router to a service. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
-import { type DraftService, Names, type Table } from "../draft.ts"
+import { type DraftService, Names, type Table, withoutReview } from "../draft.ts"
+import { type Checks, checksOf } from "./checks.ts"
 import type { Role } from "./node-file.ts"
 import { identityOf } from "./resources.ts"
-import { named, numberOf, setting } from "./syntax.ts"
-import type { Track } from "./tracks.ts"
+import { named, setting } from "./syntax.ts"
+import { effectivePriority } from "./weights.ts"
 
 /** Nodes may name one virtual router differently, so its addresses identify it. Otherwise its ids do. */
 export function matched(roles: readonly Role[]): readonly (readonly Role[])[] {
@@ -19,42 +20,22 @@ export function matched(roles: readonly Role[]): readonly (readonly Role[])[] {
       .find((each) => each?.every(({ node }) => node !== role.node))
     const service = same ?? []
     if (same === undefined) services.push(service)
-    service.push(role)
     const devices = new Map<string, string | undefined>()
-    for (const address of role.addresses) {
+    const addresses = role.addresses.filter((address) => {
       const host = identityOf(address)
-      const statement = address.statement
-      if (
-        (devices.has(host) && devices.get(host) !== address.device) ||
-        (known.get(host) ?? service) !== service
-      )
+      if (!devices.has(host)) devices.set(host, address.device)
+      const isOwn = devices.get(host) === address.device && (known.get(host) ?? service) === service
+      if (!isOwn)
         role.notes.refuse(
-          statement,
+          address.statement,
           "another interface or instance has this address, or the nodes' sync groups differ",
         )
-      devices.set(host, address.device)
-    }
+      return isOwn
+    })
+    service.push({ ...role, addresses })
     for (const mark of marks) if (!known.has(mark)) known.set(mark, service)
   }
   return services
-}
-
-/** The checks of a draft. Services share a check that has the same name and keys. */
-export class Checks {
-  readonly #names = new Names()
-  readonly #tables = new Map<string, Table>()
-
-  nameOf({ name, run, keys }: Track): string {
-    const identity = JSON.stringify([name, run, keys])
-    const table = this.#tables.get(identity) ?? { name: this.#names.take(name), run, ...keys }
-    this.#tables.set(identity, table)
-    return String(table.name)
-  }
-
-  usedBy(services: readonly DraftService[]): readonly Table[] {
-    const used = new Set(services.flatMap(({ keys }) => [keys.prefer, keys.require].flat()))
-    return [...this.#tables.values()].filter(({ name }) => used.has(name))
-  }
 }
 
 /** Nodes `withoutFile` come last, and are taken to be like the first. Verdicts go to the roles' notes. */
@@ -64,16 +45,24 @@ export function serviceOf(
   withoutFile: readonly string[],
   checks: Checks,
 ): DraftService {
-  const roles = given.toSorted((a, b) => b.priority - a.priority)
+  const roles = given.toSorted((a, b) => effectivePriority(b) - effectivePriority(a))
   const nodes = [...roles.map(({ node }) => node), ...withoutFile]
   const failback = failbackOf(roles)
   const resources = resourcesOf(roles, withoutFile)
+  const hasTie = new Set(roles.map((role) => effectivePriority(role))).size < roles.length
   const hasAddresses = roles.every(({ addresses }) => addresses.length > 0)
   const isGated = hasAddresses && roles.every(({ routes, commands }) => routes.length + commands.length === 0)
   for (const { block, instances, notes } of roles) {
     for (const each of new Set([block, ...instances])) notes.add(each, "kept", `service ${name}`)
+    const order = `order of nodes: ${nodes.join(", ")}`
     for (const each of instances)
-      notes.add(setting(each, "priority"), "kept", `order of nodes: ${nodes.join(", ")}`)
+      if (hasTie)
+        notes.add(
+          setting(each, "priority"),
+          "changed",
+          withoutReview(`${order}; the order of the files breaks ties`),
+        )
+      else notes.add(setting(each, "priority"), "kept", order)
     if (resources.length > bounds.resources)
       notes.refuse(
         block,
@@ -93,31 +82,23 @@ export function serviceOf(
     nodes,
     proof: resources.length === 0 ? undefined : isGated ? "gate" : "watchdog",
     failback_after_s: failback,
-    ...checksOf(roles, checks),
+    ...checksOf(roles, nodes, checks),
   }
   const isEager = roles.some(({ tracks }) => tracks.some(({ keys }) => keys.fall === 1 && keys.rise === 1))
   if (isEager && failback === 1)
     questions.push(
       `${name} moves when a check fails once, and returns 1 s after it passes. If a check may flap, raise its fall and rise, or failback_after_s.`,
     )
-  return { name, keys, resources }
-}
-
-/** keepalived ignores `nopreempt` and `preempt_delay` in an instance that begins as master. */
-function preemptDelay({ instances }: Role): number | undefined {
-  const delays = instances.map((instance) => {
-    if (setting(instance, "state")?.values[0] === "MASTER") return 0
-    if (named(instance.children, "preempt", "nopreempt").at(-1)?.keyword === "nopreempt") return undefined
-    const delay = setting(instance, "preempt_delay")
-    return delay === undefined ? 0 : numberOf(delay, 0, bounds.placementSeconds)
-  })
-  return delays.includes(undefined) ? undefined : Math.max(...delays.map(Number))
+  return { name, keys, resources: resources.slice(0, bounds.resources) }
 }
 
 /** Only the node with the highest priority can take the service back. */
 function failbackOf(roles: readonly Role[]): number | undefined {
   const [first, second] = roles
-  const delay = first === undefined || first.priority === second?.priority ? undefined : preemptDelay(first)
+  const isTie = first && second && effectivePriority(first) === effectivePriority(second)
+  const delay = isTie ? undefined : first?.preemptDelay
+  // The last node has no other to preempt.
+  const isUniform = roles.slice(0, -1).every(({ preemptDelay }) => preemptDelay === delay)
   const failback = delay === undefined ? undefined : Math.max(1, Math.ceil(delay))
   const result = failback === undefined ? "no failback" : `failback_after_s = ${failback}`
   for (const { instances, notes } of roles)
@@ -128,7 +109,7 @@ function failbackOf(roles: readonly Role[]): number | undefined {
         each.keyword === "preempt_delay"
           ? Number(each.values[0]) === failback
           : (each.keyword === "nopreempt") === (failback === undefined)
-      if (isSame) notes.add(each, "kept", result)
+      if (isSame && isUniform) notes.add(each, "kept", result)
       else
         notes.add(
           each,
@@ -185,71 +166,4 @@ function ipResources(
       return { kind: "ip", name: device ?? "address", ...keys, device, nodes }
     }),
   )
-}
-
-/** A check is the same on all nodes. That of the first node counts. */
-function checksOf(roles: readonly Role[], checks: Checks): Table {
-  const all = roles.flatMap((role) => role.tracks.map((track) => ({ role, track })))
-  const byRun = new Map(all.toReversed().map(({ track }) => [JSON.stringify(track.run), track.name]))
-  const weights = new Map<string, number>()
-  for (const same of Map.groupBy(all, ({ track }) => byRun.get(JSON.stringify(track.run))).values()) {
-    const [first] = same
-    if (first === undefined) continue
-    const name = checks.nameOf(first.track)
-    const weight = same.some(({ track }) => track.weight === 0) ? 0 : first.track.weight
-    weights.set(name, weight)
-    const missing = roles.filter((role) => !same.some((each) => each.role === role)).map(({ node }) => node)
-    if (missing.length > 0)
-      first.role.notes.questions.push(
-        `check ${name} will also run on ${missing.join(", ")}, whose file does not have it. Make sure that it passes there.`,
-      )
-    for (const { role, track } of same) {
-      const doubt =
-        JSON.stringify(track.keys) !== JSON.stringify(first.track.keys)
-          ? `with the settings of ${first.role.node}`
-          : weight === 0
-            ? track.weight === 0
-              ? undefined
-              : "because another line gives it no weight"
-            : whyWeightless(roles, role, track)
-      const result = `${weight === 0 ? "require" : "prefer"} ${name}`
-      if (JSON.stringify(track.run) !== JSON.stringify(first.track.run))
-        role.notes.refuse(
-          track.statement,
-          `runs another command on ${first.role.node}; put the difference into a script with one path on all nodes`,
-        )
-      else
-        role.notes.add(
-          track.statement,
-          doubt === undefined ? "kept" : "changed",
-          doubt === undefined ? result : `${result}, ${doubt}`,
-        )
-    }
-  }
-  const names = (isWanted: (weight: number) => boolean): readonly string[] | undefined => {
-    const wanted = [...weights].filter(([, weight]) => isWanted(weight)).sort(([, a], [, b]) => b - a)
-    return wanted.length === 0 ? undefined : wanted.map(([name]) => name)
-  }
-  return { prefer: names((weight) => weight > 0), require: names((weight) => weight === 0) }
-}
-
-/** Why a failure did not move the addresses under keepalived, although it will move the service. */
-function whyWeightless(
-  [first, second]: readonly Role[],
-  role: Role,
-  { statement, weight }: Track,
-): string | undefined {
-  if (first === undefined) return undefined
-  const moves = "which now moves the service"
-  if (
-    statement.parent?.parent !== role.block &&
-    setting(role.block, "sync_group_tracking_weight") === undefined
-  )
-    return `${moves}; keepalived ignores weights in the instances of a sync group`
-  if (second === undefined) return undefined
-  if (preemptDelay(second) === undefined) return `${moves}; with nopreempt, a weight moved nothing`
-  const difference = first.priority - second.priority
-  return weight > difference
-    ? undefined
-    : `${moves}; its weight of ${weight} alone was too small for priorities that differ by ${difference}`
 }

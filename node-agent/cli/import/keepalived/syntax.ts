@@ -2,7 +2,7 @@
  * The second pass over `keepalived.conf`: words and blocks. A statement ends with its line or at a brace.
  * A block belongs to the statement before it, also to one on an earlier line.
  */
-import { inputFailure, type Place } from "../draft.ts"
+import { inputFailure, type LedgerEntry, type Place } from "../draft.ts"
 import type { Line } from "./lines.ts"
 
 const nestingMax = 16
@@ -22,7 +22,17 @@ interface Growing extends Statement {
   readonly children: Statement[]
 }
 
-export function parse(lines: readonly Line[]): readonly Statement[] {
+export interface Parsed {
+  readonly statements: readonly Statement[]
+  /** For mistakes after which keepalived reads on, too. */
+  readonly mistakes: readonly LedgerEntry[]
+}
+
+export function parse(lines: readonly Line[]): Parsed {
+  const mistakes: LedgerEntry[] = []
+  const report = ({ file, line }: Place, setting: string, reason: string): void => {
+    mistakes.push({ verdict: "changed", file, line, setting, reason })
+  }
   const top: Statement[] = []
   const open: Growing[] = []
   /** The statement that a `{` would belong to. */
@@ -46,9 +56,11 @@ export function parse(lines: readonly Line[]): readonly Statement[] {
         }
         ;(parent?.children ?? top).push(current)
         last = current
-      } else {
+      } else if (token === undefined)
+        report(line, "a quote", "is not closed, so the rest of the line is ignored")
+      else {
         if (token.brace === "}") {
-          if (open.pop() === undefined) throw inputFailure(line, "found a } that closes no block")
+          if (open.pop() === undefined) report(line, "}", "closes no block, and is ignored")
         } else if (last === undefined) throw inputFailure(line, "found a { without a keyword before it")
         else if (open.push(last) > nestingMax) throw inputFailure(line, `blocks more than ${nestingMax} deep`)
         current = undefined
@@ -56,12 +68,12 @@ export function parse(lines: readonly Line[]): readonly Statement[] {
       }
     }
   }
-  const unclosed = open.at(-1)
-  if (unclosed !== undefined) throw inputFailure(unclosed, "the block that begins here has no }")
-  return top
+  for (const block of open) report(block, "{", "has no }, so the block ends with the file")
+  return { statements: top, mistakes }
 }
 
-type Token = string | { readonly brace: "{" | "}" }
+/** Undefined stands for a quote that is not closed. */
+type Token = string | { readonly brace: "{" | "}" } | undefined
 
 function* tokensOf(line: Line): Generator<Token> {
   const { text } = line
@@ -75,8 +87,8 @@ function* tokensOf(line: Line): Generator<Token> {
       continue
     }
     const { word, end } = wordAt(text, at, /[\s{}]/)
-    if (end === undefined) throw inputFailure(line, "found a quote that is not closed")
-    yield word
+    yield end === undefined ? undefined : word
+    if (end === undefined) return
     // A password may have any character, and the lists of `~LST` have braces.
     if (word === "auth_pass" || /^~(SEQ|LST)/.test(word)) {
       if (word === "auth_pass" && /\s\}$/.test(text)) yield* closingBraces(text.slice(end))
@@ -105,16 +117,39 @@ function wordAt(text: string, from: number, separator: RegExp): { word: string; 
     if (unknown !== undefined) {
       word += unknown
       at += unknown.length - 1
-    } else if (character === "\\" && /["'\\#! ]/.test(text[at + 1] ?? "")) {
-      at += 1
-      word += text[at]
+    } else if (character === "\\") {
+      escapeSequence.lastIndex = at + 1
+      const [sequence] = escapeSequence.exec(text) ?? []
+      if (sequence === undefined) return { word, end: undefined }
+      word += unescaped(sequence)
+      at += sequence.length
     } else if (character === quote) quote = undefined
     else if (quote !== undefined) word += character
-    else if (character === '"' || (character === "'" && text.includes("'", at + 1))) quote = character
+    else if (character === '"' || character === "'") quote = character
     else if (separator.test(character)) break
     else word += character
   }
   return { word, end: quote === undefined ? at : undefined }
+}
+
+const escapeSequence = /x[\da-fA-F]+|c.|[0-7]{1,3}|./sy
+const controls: Readonly<Record<string, string>> = {
+  a: "\x07",
+  b: "\b",
+  E: "\x1b",
+  f: "\f",
+  n: "\n",
+  r: "\r",
+  t: "\t",
+  v: "\v",
+}
+
+/** Unlike a shell, keepalived reads escapes in both kinds of quotes. */
+function unescaped(sequence: string): string {
+  if (/^[0-7]/.test(sequence)) return String.fromCharCode(Number.parseInt(sequence, 8) % 256)
+  if (sequence.length === 1) return controls[sequence] ?? sequence
+  if (sequence.startsWith("c")) return String.fromCharCode(sequence.charCodeAt(1) % 32)
+  return String.fromCharCode(Number.parseInt(sequence.slice(1).slice(-2), 16))
 }
 
 /** Splits the text of a script into the program and its arguments. Undefined if a quote is not closed. */
@@ -124,7 +159,7 @@ export function wordsOf(text: string): readonly string[] | undefined {
     if (/\s/.test(text[at] ?? "")) continue
     const { word, end } = wordAt(text, at, /\s/)
     if (end === undefined) return undefined
-    words.push(word)
+    words.push(word.split("\0")[0] ?? "")
     at = end
   }
   return words
@@ -147,9 +182,7 @@ export function setting({ children }: Statement, keyword: string): Statement | u
   return children.findLast((each) => each.keyword === keyword)
 }
 
-/** The value of a setting as a number. Throws if it is none, or is out of range. */
-export function numberOf(statement: Statement, min: number, max: number, text = statement.values[0]): number {
-  const number = /^[-+]?\d{1,10}(\.\d{1,10})?$/.test(text ?? "") ? Number(text) : Number.NaN
-  if (number >= min && number <= max) return number
-  throw inputFailure(statement, `${statement.keyword}: expected a number from ${min} to ${max}`)
+/** Whether the file has this switch, and does not turn it off. */
+export function isOn(statement: Statement | undefined): boolean {
+  return statement !== undefined && !/^(off|false|no)$/.test(statement.values[0] ?? "")
 }

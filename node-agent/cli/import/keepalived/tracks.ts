@@ -1,23 +1,25 @@
 /** Turns what an instance or a sync group tracks into checks: scripts, interfaces, processes and files. */
 import { basename, dirname, join } from "node:path"
-import { deviceName } from "../../../../protocol/configuration/values.ts"
+import { deviceName, deviceShape } from "../../../../protocol/configuration/values.ts"
 import { keepalivedUse, namesKeepalived, readScript } from "../../../resources/command/keepalived-scripts.ts"
-import { inputFailure, type Table } from "../draft.ts"
+import type { Table } from "../draft.ts"
 import type { Notes } from "./ledger.ts"
 import type { NodeFile } from "./node-file.ts"
-import { programOf, wrapped } from "./programs.ts"
+import { accountOf, programOf, wrapped } from "./programs.ts"
 import { unknownKeyword } from "./remarks.ts"
-import { linesOf, named, numberOf, type Statement, setting } from "./syntax.ts"
+import { linesOf, named, type Statement, setting } from "./syntax.ts"
 
 export interface Track {
   /** The line in the `track_` block. */
   readonly statement: Statement
+  /** The block that it names. An interface has none. */
+  readonly definition?: Statement
   /** The name that the check would like. */
   readonly name: string
   readonly run: readonly string[]
   /** The other keys of the check. */
   readonly keys: Table
-  /** 0 if the check is required. */
+  /** Added to the priority while it passes, or if negative, while it fails. 0 if the check is required. */
   readonly weight: number
 }
 
@@ -51,8 +53,9 @@ export function tracksOf(
 }
 
 function interfaceTrack(line: Statement, devices: ReadonlySet<string>, notes: Notes): Track | undefined {
-  const device = deviceOf(line, line.keyword)
-  const { weight = 0, isReversed = false } = weightIn(line, line.values)
+  const device = deviceOf(line, notes, line.keyword)
+  if (device === undefined) return undefined
+  const { weight = 0, isReversed = false } = weightIn(line, line.values, notes)
   if (devices.has(device) && !isReversed) {
     notes.add(line, weight === 0 ? "kept" : "changed", "needs no check: its address requires a carrier")
     return undefined
@@ -61,9 +64,15 @@ function interfaceTrack(line: Statement, devices: ReadonlySet<string>, notes: No
   return trackOf(line, `${device}-carrier`, { run, keys: polled }, weight, isReversed)
 }
 
-export function deviceOf(statement: Statement, text = statement.values[0] ?? ""): string {
-  if (/^[A-Za-z0-9][\w.-]{0,14}$/.test(text)) return text
-  throw inputFailure(statement, `expected ${deviceName.expected}`)
+export function deviceOf(
+  statement: Statement,
+  notes: Notes,
+  text = statement.values[0] ?? "",
+): string | undefined {
+  const [device = "", label] = text.split(":")
+  if (!deviceShape.test(device)) return notes.refuse(statement, `expected ${deviceName.expected}`)
+  if (label !== undefined) notes.add(statement, "changed", `${device}, because an alias is no interface`)
+  return device
 }
 
 const knownInTracks =
@@ -79,9 +88,10 @@ function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | un
     notes.add(line, "lost", `${reason}; make sure that no included file is missing`)
     return undefined
   }
+  if (definition.index > line.index) return notes.ignore(line, "it is defined only after this line")
   const given = setting(definition, "weight")
-  const usual = given === undefined ? {} : weightIn(given, ["weight", ...given.values])
-  const own = weightIn(line, line.values)
+  const usual = given === undefined ? {} : weightIn(given, ["weight", ...given.values], notes)
+  const own = weightIn(line, line.values, notes)
   const weight = own.weight ?? usual.weight ?? (probeOf === fileProbe ? 1 : 0)
   const isReversed = own.isReversed ?? usual.isReversed ?? false
   if (probeOf === fileProbe && (weight > 0 || isReversed)) {
@@ -89,34 +99,47 @@ function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | un
     return notes.refuse(line, "adds the file's number to the priority, but a check only passes or fails")
   }
   const probe = probeOf(definition, file, notes)
-  if (probe !== undefined && namesKeepalived.test(probe.run.join(" "))) {
-    for (const each of [definition, ...definition.children]) notes.add(each, "lost", "its use is refused")
-    return notes.refuse(
-      line,
-      "watches keepalived, which stops at the cut-over; import a copy without this line",
-    )
+  if (probe === undefined) {
+    notes.add(line, "lost", "its command is not imported")
+    return undefined
   }
-  if (probe)
-    for (const each of definition.children)
-      if (!knownInTracks.test(each.keyword)) notes.add(each, "lost", unknownKeyword)
-  if (definition.index < line.index) notes.add(definition, "kept", "a check")
-  else
-    notes.add(definition, "changed", "a check, although keepalived ignores one that is defined after its use")
-  notes.add(given, "kept", "0 makes the check required; other weights order the preferred checks")
-  return probe && trackOf(line, line.keyword, probe, weight, isReversed)
+  for (const each of definition.children)
+    if (!knownInTracks.test(each.keyword)) notes.add(each, "lost", unknownKeyword)
+  notes.add(definition, "kept", "a check")
+  const keys = {
+    ...probe.keys,
+    keepalived: mayUseKeepalived(probe.run, probeOf === scriptProbe) || undefined,
+  }
+  return { ...trackOf(line, line.keyword, { ...probe, keys }, weight, isReversed), definition }
 }
+
+const plainTools =
+  /^(\/usr\/bin\/env |(\/usr)?\/s?bin\/)(true|false|test|\[|curl|wget|nc|ncat|ping|dig|nslookup|grep|pidof|pgrep|pkill|killall|systemctl|service|redis-cli|mysqladmin|pg_isready)( |$)|^\/bin\/bash -c <\S+ sh$/
+
+/** Reading a script proves nothing, because it may call others, or differ between the nodes. */
+function mayUseKeepalived(run: readonly string[], isScript: boolean): boolean {
+  return namesKeepalived.test(run.join(" ")) || (isScript && !plainTools.test(run.join(" ")))
+}
+
+const afterStop = "the node gives up its services as before, but is used again as soon as the script succeeds"
 
 /** Reads the scripts of a check beside the node's file, or else at their paths on this machine. */
 function scriptDoubts(words: readonly string[], file: NodeFile): readonly string[] {
+  if (namesKeepalived.test(words.join(" ")))
+    return [`sees a stand-in for keepalived. If it stops that, ${afterStop}`]
   return words.flatMap((path, index) => {
     if (!path.startsWith("/")) return []
     const copy = join(dirname(file.path), path.split("/etc/keepalived/")[1] ?? basename(path))
     const script = readScript(copy) ?? readScript(path)
-    if (script !== undefined) return keepalivedUse(path, script)?.text ?? []
-    const isScript = /\.(sh|py|pl)$/.test(path) || (index === 0 && !/^(\/usr)?\/s?bin\//.test(path))
-    return isScript
-      ? `${path} was not found here. Only its exit status counts, so it must not rely on stopping keepalived`
-      : []
+    if (script === undefined) {
+      const isScript = /\.(sh|py|pl)$/.test(path) || (index === 0 && !/^(\/usr)?\/s?bin\//.test(path))
+      return isScript ? `${path} was not found here. If it stops keepalived, ${afterStop}` : []
+    }
+    if (index === 0 && script !== "" && !script.startsWith("#!"))
+      return `${path} has no #! line, and runs in /bin/sh. Debian's keepalived cannot run it, and counts that as a success`
+    // An `exit` after the stop hides it from `keepalivedUse`.
+    const use = keepalivedUse(path, script.replaceAll("exit", ""))
+    return use?.stopsKeepalived ? `${path} stops keepalived, which is now a stand-in: ${afterStop}` : []
   })
 }
 
@@ -136,26 +159,30 @@ function trackOf(
     name: isReversed ? `not-${name}` : name,
     run,
     keys: probe.keys,
-    weight: Math.abs(weight),
+    weight: isReversed ? -weight : weight,
   }
 }
 
-function weightIn(statement: Statement, words: readonly string[]): { weight?: number; isReversed?: boolean } {
+function weightIn(
+  statement: Statement,
+  words: readonly string[],
+  notes: Notes,
+): { weight?: number | undefined; isReversed?: boolean } {
   const at = words.indexOf("weight")
   const direction = words.find((word) => /^(no_?)?reverse$/.test(word))
   return {
-    ...(at !== -1 && {
-      weight: numberOf({ ...statement, keyword: "weight" }, -254, 254, words[at + 1] ?? ""),
-    }),
+    ...(at !== -1 && { weight: notes.number(statement, -254, 254, words[at + 1] ?? "") }),
     ...(direction !== undefined && { isReversed: direction === "reverse" }),
   }
 }
 
 function scriptProbe(definition: Statement, file: NodeFile, notes: Notes): Probe | undefined {
   const script = setting(definition, "script")
-  if (script === undefined) return notes.refuse(definition, "has no script")
+  if (script === undefined) return notes.ignore(definition, "it has no script")
   const program = programOf(script, file.secrets, notes)
-  if (program === undefined) return undefined
+  const user = setting(definition, "user")
+  const account = program && accountOf(script, user?.values ?? [], file.globals, notes)
+  if (program === undefined || account === undefined) return undefined
   const doubts = [program.change ?? [], scriptDoubts(program.words, file)].flat()
   for (const doubt of doubts) notes.add(script, "changed", doubt)
   if (doubts.length === 0) notes.add(script, "kept", "run")
@@ -169,7 +196,7 @@ function scriptProbe(definition: Statement, file: NodeFile, notes: Notes): Probe
     max: number,
   ): number | undefined => {
     const statement = setting(definition, keyword)
-    const wanted = statement && Math.round(numberOf(statement, 0, 2 ** 31) * unit)
+    const wanted = Math.round((notes.number(statement, 0, 2 ** 31) ?? 0) * unit)
     // 0 stands for the default.
     const value = wanted ? Math.min(Math.max(wanted, min), max) : undefined
     notes.add(
@@ -179,16 +206,14 @@ function scriptProbe(definition: Statement, file: NodeFile, notes: Notes): Probe
     )
     return value
   }
-  const user = setting(definition, "user") ?? file.scriptUser
-  const [name, group = name] = user?.values ?? []
-  if (user !== undefined && name !== undefined && !/^[A-Za-z_][\w.-]{0,31}$/.test(name))
-    return notes.refuse(user, "expected the name of a user")
+  const { user: name, group = name } = account
+  if (group === name) notes.add(user, "kept", "user of a check")
+  else notes.add(user ?? file.globals.get("script_user"), "changed", "user of a check, with its own group")
   notes.add(
-    user,
-    group === name ? "kept" : "changed",
-    `user of a check${group === name ? "" : ", with its own group"}`,
+    setting(definition, "init_fail"),
+    "changed",
+    "the first successful run is enough, whatever rise is",
   )
-  notes.add(setting(definition, "init_fail"), "kept", "a check fails until it has passed")
   const keys = {
     interval_ms: number("interval", "interval_ms", 1_000, 100, 3_600_000) ?? 1_000,
     timeout_ms: number("timeout", "timeout_ms", 1_000, 1, 3_600_000),
@@ -196,27 +221,23 @@ function scriptProbe(definition: Statement, file: NodeFile, notes: Notes): Probe
     rise: number("rise", "rise", 1, 1, 1_000) ?? 1,
     user: name === "root" ? undefined : name,
   }
-  if (user === undefined) notes.questions.push(asRoot)
   return { run: program.words, keys }
 }
 
-export const asRoot =
-  "scripts without a user will run as root. keepalived ran them as keepalived_script if that user exists."
-
 function processProbe(definition: Statement, file: NodeFile, notes: Notes): Probe | undefined {
   const process = setting(definition, "process")
-  if (process === undefined || process.values.length === 0) return notes.refuse(definition, "has no process")
+  if (process === undefined || process.values.length === 0)
+    return notes.ignore(definition, "it has no process")
   const command = process.values.join(" ")
   if (programOf({ ...process, values: [`/ ${command}`] }, file.secrets, notes) === undefined)
     return notes.refuse(process, "cannot be copied")
-  for (const each of named(definition.children, "quorum", "quorum_max"))
-    if (each.keyword === "quorum" && each.values[0] === "1") notes.add(each, "kept", "one process is enough")
-    else notes.refuse(each, "counts processes; track a script that does so")
+  const counts = ["quorum", "quorum_max"].map((keyword) => setting(definition, keyword))
+  const [least, most] = counts.map((count) => notes.number(count, 0, 65_535))
   for (const each of named(definition.children, "delay", "fork_delay", "terminate_delay"))
     notes.add(each, "lost", "set fall and rise of the check instead")
   const match = setting(definition, "param_match")
   const full = setting(definition, "full_command")
-  for (const each of [process, match, full])
+  for (const each of [process, match, full, ...counts])
     notes.add(each, "changed", "pgrep looks for the process every second")
   const escaped = (text: string): string => text.replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&")
   const isExact = process.values.length > 1 ? match?.values[0] === undefined : match !== undefined
@@ -226,7 +247,9 @@ function processProbe(definition: Statement, file: NodeFile, notes: Notes): Prob
     process.values.length > 1 || full !== undefined || match !== undefined
       ? ["-f", `^${full === undefined ? "([^ ]*/)?" : ""}${escaped(command)}${end}`]
       : ["-x", "--", escaped(command.slice(0, 15))]
-  return { run: ["/usr/bin/pgrep", ...pattern], keys: polled }
+  if ((least ?? 1) === 1 && most === undefined) return { run: ["/usr/bin/pgrep", ...pattern], keys: polled }
+  const isEnough = `[ "$n" -ge ${least ?? Math.min(1, most ?? 1)} ]${most === undefined ? "" : ` && [ "$n" -le ${most} ]`}`
+  return { run: ["/bin/sh", "-c", `n=$(pgrep -c "$@"); ${isEnough}`, "sh", ...pattern], keys: polled }
 }
 
 function fileProbe(definition: Statement, _: NodeFile, notes: Notes): Probe | undefined {
