@@ -14,6 +14,7 @@ export const endings = {
   unitIs: (state: string, unit = "the unit") => `${unit} is ${state}`,
   overdue: "time limit exceeded",
   notRunning: "not running",
+  keepsFailing: "it fails again after each restart",
   stillOn: "still on",
   mirrorFull: "its mirror is full",
   mirrorNearlyFull: "its mirror is nearly full",

@@ -43,6 +43,7 @@ import { OwnFile, runningConfiguration } from "./own-file.ts"
 import { NodeReceivers } from "./receivers/node-receivers.ts"
 import { ReceiverStore } from "./receivers/store.ts"
 import { Clones } from "./services/clones.ts"
+import { performOn } from "./services/effects.ts"
 import { LocalDataWatch } from "./services/local-data.ts"
 import { NetworkProbe } from "./services/network-probe.ts"
 import { type RunnersOptions, ServiceRunners } from "./services/runners.ts"
@@ -420,22 +421,8 @@ export class Control {
 
   #perform(effect: ControlEffect): void {
     switch (effect.kind) {
-      case "prepare-service":
-        return this.#services.get(effect.service)?.prepareStart()
-      case "start-service":
-        return this.#services
-          .get(effect.service)
-          ?.start(effect.operation, effect.epoch, effect.deadline, effect.from)
-      case "drain-service":
-        return void this.#services.get(effect.service)?.drain(effect.epoch)
-      case "stop-service":
-        return this.#services.get(effect.service)?.stop(effect.operation, effect.inOrder === true)
-      case "replicate":
-        return this.#services.get(effect.service)?.replicate(effect.order)
       case "keep-clone":
         return this.#clones.keep(effect.service, effect.order)
-      case "look-at-service":
-        return this.#services.get(effect.service)?.look()
       case "probe-networks":
         return void this.#networks.probe(effect.older)
       case "permit-fence":
@@ -449,8 +436,9 @@ export class Control {
         return void this.#witness.post({ ...effect, summary })
       }
       case "answer-question":
-        void this.#answerQuestion(effect)
-        break
+        return void this.#answerQuestion(effect)
+      default:
+        performOn(this.#services.get(effect.service), effect)
     }
   }
 

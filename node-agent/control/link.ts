@@ -323,7 +323,14 @@ export class ControlLink {
 }
 
 /** The core waits for no answer to these. */
-const unanswered = ["replicate", "keep-clone", "prepare-service", "drain-service", "probe-networks"] as const
+const unanswered = [
+  "replicate",
+  "keep-clone",
+  "prepare-service",
+  "drain-service",
+  "probe-networks",
+  "clean-up-service",
+] as const
 type Unanswered = Extract<ControlEffect, { kind: (typeof unanswered)[number] }>
 
 function isUnanswered(effect: ControlEffect): effect is Unanswered {

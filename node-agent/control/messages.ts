@@ -56,6 +56,7 @@ export type ControlEffect = Extract<
       | "replicate"
       | "keep-clone"
       | "look-at-service"
+      | "clean-up-service"
       | "probe-networks"
       | "fence-node"
       | "permit-fence"

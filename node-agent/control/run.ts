@@ -45,8 +45,8 @@ export function runControl(descriptor: number): void {
 }
 
 /**
- * A machine that is short of memory evicts program code, and reads it from the disk again at each use. This process
- * would then miss its heartbeats and be replaced, which needs even more memory.
+ * A machine that is short of memory evicts program code, and reads it from the disk again at each use.
+ * This process would then miss its heartbeats and be replaced, which needs even more memory.
  */
 async function keepProgramInMemory(): Promise<void> {
   const native = await loadNative()

@@ -65,6 +65,7 @@ export function perform(parts: Performers, effect: HostEffect): void {
     case "replicate":
     case "keep-clone":
     case "look-at-service":
+    case "clean-up-service":
     case "probe-networks":
     case "fence-node":
     case "permit-fence":

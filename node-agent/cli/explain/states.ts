@@ -119,6 +119,10 @@ export const placements: Readonly<Record<PlacementWord, Explanation>> = {
     means: "The service is leaving a node on which clients cannot reach it, for one on which they could.",
     advice: "`quorumbeat status` names the pointer or the port.",
   },
+  "owner-lacks-resource": {
+    means: "The service is leaving a node on which one of its preferred resources has failed.",
+    advice: "`quorumbeat status` names the resource and the cause.",
+  },
   "awaiting-checks": {
     means: "The service starts in a moment. The health checks of another node may be about to pass.",
     advice: nothing,

@@ -10,6 +10,7 @@ import { siteId } from "../../../protocol/units.ts"
 import type { ServicePlacement } from "../../control/api/rehearsal.ts"
 import type { CommandResult } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
+import { isOfMinorResource } from "../../core/step/obstacle.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { expectedFailure } from "../../host/output.ts"
 import type { Survey, Trip } from "../../status/preview/rehearsal.ts"
@@ -260,7 +261,7 @@ export class RoundTrip {
 
   #problemIn({ here, there }: Observation): string | undefined {
     for (const service of [...here, ...there]) {
-      const problem = this.#failureOf(service)
+      const problem = this.#failureOf(service) ?? lackOf(service)
       if (problem !== undefined) return problem
       if (service.down || service.state === "blocked" || service.state === "failed") return describe(service)
     }
@@ -484,4 +485,9 @@ function timeoutOf({ timings }: ClusterConfig, services: readonly ServiceConfig[
     (sum, each) => sum + each.stopTimeout + each.startTimeout,
     allowance + timings.wanSilent,
   )
+}
+
+function lackOf({ name, owner, impairment }: ServicePlacement): string | undefined {
+  if (impairment === undefined || !isOfMinorResource(impairment)) return undefined
+  return `${name} runs on ${owner} without ${impairment.detail}`
 }

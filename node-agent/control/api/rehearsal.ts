@@ -26,6 +26,7 @@ export type ServicePlacement = Pick<
   | "preferred"
   | "down"
   | "failures"
+  | "impairment"
   | "pointers_confirmed"
   | "pointer_faults"
 > & {
@@ -42,7 +43,7 @@ export function placementsIn({ age_ms, status }: StatusAnswer): Placements {
     const is_up = state === "running" && reason_code !== "stopping" && isOpen
     const isAway = status.rights.mandates.some(({ ticket, held }) => ticket === service.ticket && !held)
     const is_halted = service.expected === false && !isAway
-    const { pointers_confirmed, pointer_faults } = service
+    const { pointers_confirmed, pointer_faults, impairment } = service
     return {
       name,
       state,
@@ -53,6 +54,7 @@ export function placementsIn({ age_ms, status }: StatusAnswer): Placements {
       preferred,
       down,
       failures,
+      impairment,
       is_up,
       is_halted,
       pointers_confirmed,

@@ -85,13 +85,13 @@ export class Monitors {
     for (const resource of options.resources) resource.watchExit?.(() => this.#checkAfterExit(resource))
   }
 
-  begin(firstCheck: "soon" | "regular" = "regular"): void {
+  begin(firstCheck: "soon" | "regular" = "regular", resources = this.#options.resources): void {
     // A cancelled check may have left an entry.
     this.#inconclusive.clear()
     this.#reported.clear()
     this.#failedProbes.clear()
     this.#exited.clear()
-    for (const resource of this.#options.resources)
+    for (const resource of resources)
       this.#checkLater(resource, firstCheck === "soon" && !resource.isCheckCheap ? firstInterval : undefined)
     if (this.#options.expected() === "running") this.#options.bypass?.begin()
   }

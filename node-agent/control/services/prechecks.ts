@@ -12,8 +12,16 @@ import { atNextTick } from "./ticks.ts"
 /** Times in ms between two checks. An operator who repairs something should see the effect at once. */
 const intervals = { passed: 5_000, failed: 1_000 }
 
+/** The first fault of a service on this node, and how many preferred resources it lacks (SPEC MR5). */
+export interface Shortfall {
+  readonly obstacle: Obstacle
+  readonly lacks: number
+}
+
 export interface PrecheckOptions {
+  /** The required resources. */
   readonly resources: readonly Resource[]
+  readonly ofMinorResources: () => Promise<Shortfall | undefined>
   /** The service runs only with others, which may provide files as well. */
   readonly hasCompanions: boolean
   /** Why the resource's monitor keeps failing while the service is stopped. */
@@ -46,7 +54,7 @@ export class Prechecks {
   async begin(): Promise<void> {
     this.end()
     const round = this.#round
-    const found = await this.#find()
+    const found = withShortfall(await this.#find(), await this.#options.ofMinorResources())
     if (round !== this.#round) return
     const isFailed = found !== undefined && found.isUncertain !== true
     this.#cancelNext = atNextTick(isFailed ? intervals.failed : intervals.passed, () => void this.begin())
@@ -54,9 +62,16 @@ export class Prechecks {
   }
 
   /** While the service runs, its impairment takes the place of the expected obstacle (SPEC G8.9). */
-  noteImpairment(impairment: Obstacle | undefined): void {
-    if (impairment !== undefined) this.#report({ ...impairment, isUncertain: true, isImpairment: true })
-    else if (this.#expected?.isImpairment === true) this.#report(undefined)
+  noteImpairment(shortfall: Shortfall | undefined): void {
+    const found = withShortfall(undefined, shortfall)
+    if (found !== undefined) this.#report({ ...found, isImpairment: true })
+    else if (this.#expected?.isImpairment === true || this.#expected?.lacks !== undefined)
+      this.#report(undefined)
+  }
+
+  /** Must precede the report of a stop, because the next owner is chosen before the next precheck. */
+  noteStop(shortfall: Shortfall | undefined): void {
+    if (shortfall !== undefined) this.#report(withShortfall(undefined, shortfall))
   }
 
   #report(found: ExpectedObstacle | undefined): void {
@@ -95,4 +110,13 @@ export class Prechecks {
     const taken = this.#options.takenPort?.()
     return taken?.isUncertain || uncertain?.mayRun ? (uncertain ?? taken) : (taken ?? uncertain)
   }
+}
+
+function withShortfall(
+  found: ExpectedObstacle | undefined,
+  shortfall: Shortfall | undefined,
+): ExpectedObstacle | undefined {
+  if (shortfall === undefined) return found
+  const { obstacle, lacks } = shortfall
+  return { ...(found ?? { ...obstacle, isUncertain: true }), ...(lacks > 0 && { lacks }) }
 }

@@ -268,8 +268,11 @@ export class ServiceRunners {
 
   async #discover(service: ServiceName, leftovers: readonly Leftover[]): Promise<FoundService> {
     const left = leftovers.filter((each) => each.service === service && each.action !== "point")
-    const isInterrupted = left.some(({ action }) => action !== "change")
-    const found = await this.#runners.get(service)?.discover(isInterrupted)
+    const runner = this.#runners.get(service)
+    const isInterrupted = left.some(
+      ({ action, resource }) => action !== "change" && !runner?.runsWithout(resource),
+    )
+    const found = await runner?.discover(isInterrupted)
     if (found === undefined)
       return { service, state: "stopped", epoch: undefined, reason: "not for this node" }
     const alive = left.find(({ ended }) => !ended)

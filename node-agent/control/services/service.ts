@@ -8,6 +8,7 @@
  */
 
 import type { CloneConfig, ResourceConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { isMinor } from "../../../protocol/configuration/services.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { AdjustedInstant, Millis, ServiceName, SiteId } from "../../../protocol/units.ts"
 import type { FoundService } from "../../core/step/events.ts"
@@ -29,12 +30,13 @@ import { GateBypass } from "../fence/gate-bypass.ts"
 import type { ControlEvent } from "../messages.ts"
 import { type ActivationPhase, readActivation, removeActivation, writeActivation } from "./activation-file.ts"
 import { isDrained } from "./drain.ts"
-import { inTurn } from "./first-checks.ts"
+import { MinorResources } from "./minor/resources.ts"
 import { Monitors } from "./monitors.ts"
 import type { PointerBudgets } from "./pointer-budget.ts"
 import type { PointerTimes } from "./pointer-keeper.ts"
 import { Pointers } from "./pointers.ts"
-import { type PrecheckOptions, Prechecks } from "./prechecks.ts"
+import { type PrecheckOptions, Prechecks, type Shortfall } from "./prechecks.ts"
+import { probe } from "./probe.ts"
 import { createKeeper, type ReplicaKeeper } from "./replica/keeper.ts"
 import { Notifier } from "./sequence/notifier.ts"
 import { firstObstacle, isVisible, obstacleOf, standingObstacle } from "./sequence/obstacles.ts"
@@ -75,6 +77,9 @@ export class ServiceRunner {
   readonly #options: ServiceOptions
   readonly #resources: Resource[] = []
   readonly #members: VerifiedResource[] = []
+  /** The first of `#resources`. The others are minor (SPEC MR1). */
+  readonly #required: readonly Resource[]
+  readonly #minor: MinorResources
   readonly #contexts: DriverContext[] = []
   #nodes: ServiceConfig["nodes"]
   #activity: Activity = "unknown"
@@ -137,9 +142,18 @@ export class ServiceRunner {
     }
     if ("proof" in service && service.proof.kind === "gate")
       this.#bypass = new GateBypass(service, options.runtimeDirectory, options.emit)
+    this.#required = this.#resources.filter(({ config }) => !isMinor(config))
+    this.#minor = new MinorResources({
+      ...this.#sequence(this.#members.slice(this.#required.length)),
+      enqueue: (job) => this.#enqueue(job),
+      changed: () => this.#noteImpairments(),
+      printed: (from, text) => options.printed(service.name, from, text),
+    })
     this.#prechecks = new Prechecks({
       ofService: () => this.#bypass?.obstacle(),
-      resources: this.#resources,
+      resources: this.#required,
+      ofMinorResources: () =>
+        this.#minor.precheck((each) => !hasCompanions && isVisible(this.#resources, each)),
       hasCompanions,
       takenPort: options.takenPort,
       remarks: () => this.#members.flatMap(({ remark }) => remark ?? []),
@@ -157,7 +171,7 @@ export class ServiceRunner {
       bypass: this.#bypass,
       alwaysPasses: (resource) =>
         this.#members.some((each) => each.resource === resource && each.alwaysPasses),
-      checked: () => this.#prechecks.noteImpairment(this.impairments[0]),
+      checked: () => this.#noteImpairments(),
       obstacleOf: (resource) => obstacleOf(this.#resources, resource),
       emit: options.emit,
       printed: (from, text) => options.printed(service.name, from, text),
@@ -183,12 +197,26 @@ export class ServiceRunner {
   /** Problems of the running service that are no reason to stop it. */
   get impairments(): readonly Obstacle[] {
     if (this.#activity !== "running") return []
-    return this.#resources.flatMap((each) => each.impairment?.() ?? []).concat(this.#bypass?.found ?? [])
+    const ofResources = this.#resources.flatMap((each) => each.impairment?.() ?? [])
+    return this.#minor.impairments.concat(ofResources, this.#bypass?.found ?? [])
+  }
+
+  /** Whether the service is activated here, and would not be affected by a failure of this resource. */
+  runsWithout(resource: string): boolean {
+    const { service, runtimeDirectory } = this.#options
+    const isActivated = readActivation(runtimeDirectory, this.name) !== undefined
+    return isActivated && service.resources.some((each) => each.name === resource && isMinor(each))
+  }
+
+  retryMinorResources(): void {
+    this.#minor.forget()
+    if (this.#activity === "stopped") void this.#precheck()
   }
 
   /** With `from`, the service is running, and only that resource and those after it are restarted. */
   start(operation: number, epoch: string, deadline: AdjustedInstant, from?: string): void {
     const { signal } = this.#starts
+    this.#minor.end()
     this.#enqueue(async () => {
       const failure = await this.#start({ epoch, deadline }, from, signal)
       const outcome = { operation, service: this.name }
@@ -244,6 +272,7 @@ export class ServiceRunner {
   /** Applies the parts of a change that need no restart (SPEC LC8, PT9). */
   configure({ resources, pointers = [], ...service }: ServiceConfig): void {
     this.#notifier.service = service
+    this.#minor.service = service
     this.#nodes = service.nodes
     this.pointers.configure(pointers)
     for (const next of resources)
@@ -252,6 +281,7 @@ export class ServiceRunner {
 
   see(status: NodeStatus): void {
     this.#notifier.see(status)
+    this.#minor.see(status)
     this.pointers.see(status)
     for (const resource of this.#resources) resource.see?.(status)
   }
@@ -306,13 +336,10 @@ export class ServiceRunner {
   async #hasEnded(): Promise<boolean> {
     if (this.#options.clone === undefined && this.#options.isInherited !== true) return false
     const findings = await Promise.all(this.#resources.map((each) => this.#monitors.finding(each)))
-    if (findings.some(({ kind }) => kind !== "stopped") || this.#hasProcesses()) return false
+    if (findings.some(({ kind }) => kind !== "stopped")) return false
+    if (this.#members.some(({ hasProcesses }) => hasProcesses)) return false
     removeActivation(this.#options.runtimeDirectory, this.name)
     return true
-  }
-
-  #hasProcesses(): boolean {
-    return this.#members.some(({ hasProcesses }) => hasProcesses)
   }
 
   async #discover(interrupted: boolean): Promise<FoundService> {
@@ -320,39 +347,25 @@ export class ServiceRunner {
     this.#epoch = activation?.epoch ?? neverStarted
     if (interrupted || (activation !== undefined && activation.phase !== "running")) {
       const failure = await this.#takeDown(this.#members)
-      return failure === undefined ? this.#found("stopped") : this.#found("unknown", failure)
+      const state = failure === undefined ? "stopped" : "unknown"
+      return { service: this.name, state, epoch: undefined, reason: failure }
     }
-    const findings = await Promise.all(
-      this.#resources.map((each) =>
-        inTurn(() =>
-          activation === undefined ? this.#monitors.finding(each) : this.#monitors.clearFinding(each),
-        ),
-      ),
-    )
-    if (activation === undefined)
-      for (const [index, finding] of findings.entries()) this.#members[index]?.noteProbe(finding)
-    // A service without resources runs only if it was started here.
-    const hasEvidence = findings.length > 0 || activation !== undefined
-    if (hasEvidence && findings.every((finding) => finding.kind === "running")) {
-      this.#activity = "running"
-      this.#replica?.resume()
-      if (activation !== undefined) this.pointers.begin(activation.epoch, true)
-      this.#monitors.begin()
-      return { ...this.#found("running"), epoch: activation?.epoch }
+    const { found, findings } = await probe(this.#members, this.#monitors, activation)
+    if (found.state === "running") this.#resume(found.epoch, findings)
+    if (found.state !== "stopped") return { service: this.name, ...found }
+    const obstacle = await (activation ? this.#nextObstacle() : standingObstacle(this.#required))
+    await this.#markStopped()
+    return { service: this.name, ...found, obstacle }
+  }
+
+  #resume(epoch: string | undefined, findings: readonly Finding[]): void {
+    this.#activity = "running"
+    this.#replica?.resume()
+    if (epoch !== undefined) {
+      this.pointers.begin(epoch, true)
+      this.#minor.resume(epoch, findings.slice(this.#required.length))
     }
-    if (findings.every((finding) => finding.kind === "stopped")) {
-      if (this.#hasProcesses()) return this.#found("unknown", "processes of its start are still running")
-      const obstacle = await (activation === undefined
-        ? standingObstacle(this.#resources)
-        : this.#nextObstacle())
-      await this.#markStopped()
-      return { ...this.#found("stopped"), obstacle }
-    }
-    const found = { ...this.#found("unknown", this.#describe(findings)), epoch: activation?.epoch }
-    const isSeen = this.#members.some(
-      (each, index) => findings[index]?.kind === "running" && !each.alwaysPasses,
-    )
-    return isSeen && activation === undefined ? { ...found, isStray: true } : found
+    this.#monitors.begin("regular", this.#required)
   }
 
   #enqueue(job: () => Promise<void>): void {
@@ -361,6 +374,7 @@ export class ServiceRunner {
 
   #cancelStarts(): void {
     this.pointers.end()
+    this.#minor.end()
     this.#starts.abort()
     this.#starts = new AbortController()
   }
@@ -387,7 +401,8 @@ export class ServiceRunner {
       const unstopped = await stopAll(this.#sequence(this.#members.slice(first)), this.#epoch)
       if (unstopped.length > 0) return await this.#failedStart(unstopped.join("; "), this.#members)
     }
-    const failed = await startFrom(this.#sequence(this.#members), first, right, signal)
+    const required = this.#members.slice(0, this.#required.length)
+    const failed = await startFrom(this.#sequence(required), first, right, signal)
     if (failed !== undefined) {
       const { resource, cause, begun } = failed
       const reason = `start of ${resource.config.name}: ${reasonOf(cause)}`
@@ -398,10 +413,20 @@ export class ServiceRunner {
       if (!isLate && resource !== this.#replica?.primary) await this.#replica?.awaitSuccessor(signal)
       return { ...(await this.#failedStart(reason, begun)), obstacle }
     }
+    await this.#minor.start(right, signal)
     this.#activity = "running"
     this.#recordPhase("running")
-    this.#monitors.begin("soon")
+    this.#noteImpairments()
+    this.#monitors.begin("soon", this.#required)
     return undefined
+  }
+
+  #noteImpairments(): void {
+    if (this.#activity === "running") this.#prechecks.noteImpairment(this.#shortfall(this.impairments))
+  }
+
+  #shortfall([obstacle]: readonly Obstacle[]): Shortfall | undefined {
+    return obstacle && { obstacle, lacks: this.#minor.lacks }
   }
 
   async #failedStart(reason: string, started: readonly VerifiedResource[]): Promise<StartFailure> {
@@ -413,7 +438,7 @@ export class ServiceRunner {
     const unwritten = this.#recordPhase("stopping")
     removeActivation(this.#options.runtimeDirectory, this.name)
     if (unwritten !== undefined) return { cause: "cannot-write", detail: unwritten }
-    return (await this.#bypass?.obstacle()) ?? (await firstObstacle(this.#resources))
+    return (await this.#bypass?.obstacle()) ?? (await firstObstacle(this.#required))
   }
 
   /**
@@ -425,6 +450,7 @@ export class ServiceRunner {
     { stopped, inOrder }: { readonly stopped?: () => void; readonly inOrder?: boolean } = {},
   ): Promise<string | undefined> {
     this.pointers.end()
+    this.#minor.end()
     this.#monitors.end()
     this.#activity = "stopping"
     this.#recordPhase("stopping")
@@ -458,6 +484,7 @@ export class ServiceRunner {
     removeActivation(this.#options.runtimeDirectory, this.name)
     this.#replica?.beReplica()
     this.#monitors.begin(firstCheck)
+    this.#prechecks.noteStop(this.#shortfall(this.#minor.impairments))
     stopped?.()
     await this.#precheck()
   }
@@ -465,17 +492,5 @@ export class ServiceRunner {
   /** A clone starts on all its nodes, so there is nothing to foresee. */
   async #precheck(): Promise<void> {
     if (this.#options.clone === undefined) await this.#prechecks.begin()
-  }
-
-  #found(state: FoundService["state"], reason?: string): FoundService {
-    return { service: this.name, state, epoch: undefined, reason }
-  }
-
-  #describe(findings: readonly Finding[]): string {
-    const words = findings.map((finding, index) => {
-      const name = this.#resources[index]?.config.name ?? ""
-      return `${name}: ${"reason" in finding ? finding.reason : finding.kind}`
-    })
-    return words.join("; ")
   }
 }

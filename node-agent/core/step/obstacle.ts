@@ -36,6 +36,9 @@ export const inabilities = [
   "unmanaged-mount",
   /** A container is paused, or fails its own healthcheck. Only an impairment has this cause (SPEC CT10). */
   "unhealthy-container",
+  /** A minor resource does not run. Only an impairment or a precheck has these causes (SPEC MR4). */
+  "preferred-failed",
+  "optional-failed",
   /** A command, a resource agent or a unit is missing or cannot be run. */
   "no-program",
   /** A configuration file of a resource has an error, so the agent cannot change its settings (SPEC PG31). */
@@ -71,6 +74,12 @@ export interface ExpectedObstacle extends Obstacle {
   readonly isImpairment?: true | undefined
   /** A monitor passes, or a daemon remains, although the service was stopped here (SPEC S35.3, S35.5). */
   readonly mayRun?: true | undefined
+  /** How many preferred resources the node cannot run, whatever `cause` is (SPEC MR5). Left out if none. */
+  readonly lacks?: number | undefined
+}
+
+export function isOfMinorResource({ cause }: Obstacle): boolean {
+  return cause === "preferred-failed" || cause === "optional-failed"
 }
 
 /** Why a node has no gate (SPEC G6). */

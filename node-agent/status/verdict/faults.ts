@@ -103,9 +103,12 @@ function impairmentsIn({ status, impairments = [] }: StatusAnswer): readonly Pro
       ? []
       : [{ ...impairment, service: name, owner }],
   )
-  return [...here, ...reported].map(({ service, owner, cause, detail }) =>
-    problemOf({ code: "impaired", service, node: owner, cause, detail }),
-  )
+  return [...here, ...reported].map(({ service, owner, cause, detail }) => {
+    const fault = { service, node: owner, cause, detail }
+    return problemOf(
+      cause === "preferred-failed" ? { code: "incomplete", ...fault } : { code: "impaired", ...fault },
+    )
+  })
 }
 
 /** An edited file takes effect only once the cluster has accepted it (SPEC LC11). */

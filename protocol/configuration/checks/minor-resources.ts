@@ -1,9 +1,10 @@
 /** Which resources may be minor, and what they may need (SPEC MR1). */
-import type { ServiceDraft } from "../keys.ts"
+import type { Draft } from "../keys.ts"
 import { isPointer, type Kinds, kindNamedBy } from "../kind.ts"
 import { has, refuse } from "../schema.ts"
 import { isMinor } from "../services.ts"
 
+type ServiceDraft = Draft["services"][number]
 type ResourceDraft = ServiceDraft["resources"][number]
 
 export function checkMinorResources({ clone, resources }: ServiceDraft, kinds: Kinds): void {

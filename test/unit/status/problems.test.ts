@@ -46,6 +46,7 @@ const cases: { readonly [Code in ProblemCode]: Case<Code> } = {
   "pending-at-site": ["- web", {}],
   unable: ["service-unable web", { cause: "no-carrier" }],
   impaired: ["service-impaired web", { cause: "rp-filter" }],
+  incomplete: ["service-incomplete web", { cause: "preferred-failed" }],
   "clone-broken": ["service-unable web", { cause: "stopped" }],
   "pointer-wrong": ["pointer-wrong web", { pointer: "dns" }],
   "pointer-pending": ["- web planned", {}],

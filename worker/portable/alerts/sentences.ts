@@ -41,6 +41,7 @@ const recoveries: Readonly<Partial<Record<EventKind, string>>> = {
   "restart-blocked": "can restart its agent again",
   "health-port-unbound": "listens on its health ports again",
   "profile-unsuited": "suits its timing profile again",
+  "service-incomplete": "no longer lacks a preferred resource",
   "service-impaired": "no longer has a fault on one of its nodes",
   "wan-drops-frames": "carries large frames between its sites again",
   "sites-disagree": "has the same configuration at its sites again",

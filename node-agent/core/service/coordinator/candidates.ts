@@ -22,6 +22,7 @@ import type { TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { pauseOf } from "./failures.ts"
 import { isBeingFenced } from "./fence-calls.ts"
+import { lacksMoreThanOwner, lacksOn, mostComplete } from "./incomplete.ts"
 import type { ExcludedNode, Exclusion, Reason } from "./reasons.ts"
 
 /** What the placements of all services have in common in one step of the coordinator. */
@@ -43,22 +44,39 @@ export interface Assumptions {
 export type Candidacy = Round & ServiceInView
 
 /**
- * Among the nodes that do best in the preferred checks, and then in being reachable for clients (SPEC PT11),
- * the operator's choice comes first, then the node on which the service is restarted.
+ * Among the nodes that `bestAmong` leaves, the operator's choice comes first, then the node on which the
+ * service is restarted.
  *
  * Next is the node with the fewest failures; ties go to the first in the configuration. Nodes that have
  * reached the migration threshold, or that expect an obstacle, are tried only if no other node is eligible.
  */
 export function targetOf(node: ServiceState, candidacy: Candidacy): NodeId | undefined {
-  const { service, record, view } = candidacy
+  const { service, record } = candidacy
   const possible = service.nodes.filter((member) => obstacleOf(node, candidacy, member) === undefined)
   const preferable = possible.filter((member) => !isPassedOver(candidacy, member))
   const furthest = furthestOf(node, candidacy, preferable.length > 0 ? preferable : possible)
-  const able = mostReachable(node, candidacy, bestOf(service, view, furthest))
+  const able = bestAmong(node, candidacy, furthest)
   if (record.preferred !== undefined && able.includes(record.preferred)) return record.preferred
   const again = restartedOn(service, record)
   if (again !== undefined && able.includes(again)) return again
   return [...able].sort((a, b) => failuresOn(record, a) - failuresOn(record, b))[0]
+}
+
+/** Ranks by preferred checks, then by being reachable, then by preferred resources (SPEC PT11, MR5). */
+function bestAmong(node: ServiceState, candidacy: Candidacy, members: readonly NodeId[]): readonly NodeId[] {
+  const checked = bestOf(candidacy.service, candidacy.view, members)
+  return mostComplete(candidacy, mostReachable(node, candidacy, checked))
+}
+
+/** Whether the node that would get the service can run more of its preferred resources (SPEC MR5). */
+export function hasMoreCompleteNode(node: ServiceState, candidacy: Candidacy, owner: NodeId): boolean {
+  const { name, nodes } = candidacy.service
+  const lacks = lacksOn(candidacy, owner)
+  if (lacks === 0 || isHeldByManualMode(node, name)) return false
+  const able = nodes.filter((each) => each === owner || isAble(node, candidacy, each))
+  return bestAmong(node, candidacy, able).some(
+    (each) => lacksOn(candidacy, each) < lacks && allowsDependents(node.config, name, each),
+  )
 }
 
 /** The node where a monitor found a resource failed, until that node exceeds the `restart_limit`. */
@@ -77,11 +95,11 @@ export function isAble(node: ServiceState, candidacy: Candidacy, member: NodeId)
 }
 
 /**
- * A service that may stay where it is moves only to a node that passes all its checks (SPEC CK8), and on
- * which clients could reach it (SPEC PT11).
+ * A service that may stay where it is moves only to a node that passes all its checks (SPEC CK8), on which
+ * clients could reach it (PT11), and on which it would lose no preferred resource (MR5).
  */
 export function isFit(node: ServiceState, candidacy: Candidacy, member: NodeId): boolean {
-  if (handicapOf(node, candidacy, member) > 0) return false
+  if (handicapOf(node, candidacy, member) > 0 || lacksMoreThanOwner(candidacy, member)) return false
   return isAble(node, candidacy, member) && flawOn(candidacy.service, candidacy.view, member) === undefined
 }
 
@@ -109,6 +127,7 @@ export function obstacleToMove(
   const { service, record } = candidacy
   const obstacle = obstacleOf(node, candidacy, member)
   if (obstacle !== undefined && obstacle.code !== "backing-off") return obstacle
+  if (lacksMoreThanOwner(candidacy, member)) return { code: "lacks-resource", service: service.name }
   if (failuresOn(record, member) < thresholdOf(service)) return obstacle
   const isLastResort = record.assignment === undefined && targetOf(node, candidacy) === member
   return isLastResort ? undefined : { code: "at-threshold", service: service.name }

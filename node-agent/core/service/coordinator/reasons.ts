@@ -43,6 +43,7 @@ export type RevokeReason =
   | "owner-lacks-companion"
   | "owner-fails-check"
   | "owner-unreachable"
+  | "owner-lacks-resource"
   | "owner-is-turned-off"
   | "owner-cannot-start"
   | "move-ordered"
@@ -52,7 +53,10 @@ export type RevokeReason =
 export type Exclusion =
   | { readonly code: keyof typeof fixedExclusions }
   | { readonly code: "backing-off"; readonly failures: number; readonly seconds: number }
-  | { readonly code: "anti-affinity" | "colocation" | "at-threshold"; readonly service: ServiceName }
+  | {
+      readonly code: "anti-affinity" | "colocation" | "at-threshold" | "lacks-resource"
+      readonly service: ServiceName
+    }
   | { readonly code: "unable"; readonly detail: string }
   | CheckExclusion
   | DataFlaw
@@ -192,6 +196,8 @@ function exclusionText(exclusion: Exclusion): string {
       const times = exclusion.failures === 1 ? "once" : `${exclusion.failures} times`
       return `failed ${times} and is tried again in ${exclusion.seconds} s`
     }
+    case "lacks-resource":
+      return `cannot run a preferred resource (once repaired, run quorumbeat service cleanup ${exclusion.service})`
     case "at-threshold":
       return `has reached the migration threshold (quorumbeat service cleanup ${exclusion.service})`
     case "rolled-back":

@@ -17,7 +17,7 @@ import { outrankingSite } from "../dual-active.ts"
 import { currentAssignment, isOvertaken } from "../replicas/sets.ts"
 import { hasLasted } from "../since.ts"
 import type { ServiceState } from "../state.ts"
-import { type Candidacy, failbackOf, isAble, isFit } from "./candidates.ts"
+import { type Candidacy, failbackOf, hasMoreCompleteNode, isAble, isFit } from "./candidates.ts"
 import type { RevokeReason } from "./reasons.ts"
 import { isAwaited, prerequisitesOf } from "./sequence.ts"
 import { stuckOn } from "./stuck.ts"
@@ -44,6 +44,7 @@ const switchovers: readonly RevokeReason[] = [
   "move-ordered",
   "owner-fails-check",
   "owner-unreachable",
+  "owner-lacks-resource",
   "ticket-moves",
   "owner-standby",
   "owner-departs",
@@ -172,6 +173,7 @@ function reasonToRevoke(
   const better = preferred !== undefined && preferred !== owner && isFit(node, situation, preferred)
   if (better) return "move-ordered"
   if (mustLeaveForClients(node, situation)) return "owner-unreachable"
+  if (hasMoreCompleteNode(node, situation, owner)) return "owner-lacks-resource"
   const failback = situation.assumed ? undefined : failbackOf(node, situation, owner)
   return failback !== undefined && hasLasted(node, failback, now) ? "failback" : undefined
 }

@@ -3,12 +3,15 @@ import type { NodeId } from "../../../../protocol/units.ts"
 import { runsPrechecks } from "../../../../protocol/version.ts"
 import { versionWith } from "../../link/session.ts"
 import { failuresOn } from "../../replicated/apply.ts"
+import { isOfMinorResource } from "../../step/obstacle.ts"
 import { nameOf } from "../../step/step.ts"
 import { flawText } from "../checks/status.ts"
 import type { ServiceState } from "../state.ts"
 
 export function doubtAbout(node: ServiceState, { name }: ServiceConfig, id: NodeId): string | undefined {
   const { expected } = node.view?.phases.get(id)?.get(name) ?? {}
+  if (expected !== undefined && isOfMinorResource(expected))
+    return `${nameOf(node, id)} may have to run ${name} without ${expected.detail} (once repaired, run quorumbeat service cleanup ${name})`
   if (expected !== undefined) return `${nameOf(node, id)} may be unable to run ${name}: ${expected.detail}`
   const flaw = flawText(node, name, id)
   if (flaw !== undefined) return flaw

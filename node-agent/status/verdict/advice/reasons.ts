@@ -96,6 +96,9 @@ export const dropped: Readonly<Record<DropReason | "foreign" | "oversized" | "sh
   },
 }
 
+const minorAdvice =
+  "Repair the resource. It is tried again within a minute, or at once after `quorumbeat service cleanup SERVICE`."
+
 /** Why a node cannot run a service (`unable` in JSON), or had to stop one. */
 export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone">, Explanation>> = {
   "no-control": {
@@ -181,6 +184,14 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
     means: "A container is paused, or fails its own healthcheck. The cluster does not restart it for that.",
     advice:
       "Unpause the container, or read its healthcheck's output with `docker inspect` or `podman inspect`.",
+  },
+  "preferred-failed": {
+    means: "A preferred resource has failed. The service runs without it unless another node does better.",
+    advice: minorAdvice,
+  },
+  "optional-failed": {
+    means: "An optional resource has failed. The service runs without it.",
+    advice: minorAdvice,
   },
   "no-program": {
     means: "A program, agent or unit of the service is missing, or cannot be run.",

@@ -97,9 +97,17 @@ export const serviceProblems = {
   impaired: entry<OfService & Detailed & { node: string | undefined; cause: string }>({
     means: "A service keeps running with a fault.",
     severity: "warning",
-    text: ({ service, node, detail }) => `service ${service} runs on ${node}, but ${detail}`,
+    text: ({ service, node, cause, detail }) =>
+      `service ${service} runs on ${node}${cause === "optional-failed" ? " without" : ", but"} ${detail}`,
     fix: ({ cause }) => unableAdvice(cause),
     paging: pagesForService("service-impaired"),
+  }),
+  incomplete: entry<OfService & Detailed & { node: string | undefined; cause: string }>({
+    means: "A service keeps running without a preferred resource.",
+    severity: "critical",
+    text: ({ service, node, detail }) => `service ${service} runs on ${node} without ${detail}`,
+    fix: ({ cause }) => unableAdvice(cause),
+    paging: pagesForService("service-incomplete"),
   }),
   "clone-broken": entry<Hindered>({
     means: "An instance of a clone does not run, or failed to stop.",

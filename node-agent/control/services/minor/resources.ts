@@ -1,0 +1,316 @@
+/**
+ * Starts, checks and restarts the preferred and optional resources of one running service (SPEC MR).
+ *
+ * Their failures never reach the core as failures of the service. It only learns what this node lacks,
+ * and may then prefer another node. The runner stops and probes them like all other resources.
+ */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { defaults } from "../../../../protocol/configuration/profiles.ts"
+import { endings } from "../../../../protocol/public-phrases.ts"
+import { reasonOf } from "../../../../protocol/result.ts"
+import { elapsed, type Millis } from "../../../../protocol/units.ts"
+import type { Obstacle } from "../../../core/step/obstacle.ts"
+import { monotonicNow } from "../../../host/kernel/clock.ts"
+import type { Right } from "../../../resources/context.ts"
+import { type Finding, neverStarted, type Resource } from "../../../resources/resource.ts"
+import type { NodeStatus } from "../../../status/report/status.ts"
+import { Monitors } from "../monitors.ts"
+import type { Shortfall } from "../prechecks.ts"
+import { type Sequence, startFrom, stopAll } from "../sequence/sequence.ts"
+import type { VerifiedResource } from "../sequence/verified-resource.ts"
+import { type Failure, type Failures, keepsFailing, withFailure } from "./failures.ts"
+
+export interface MinorOptions extends Omit<Sequence, "replica"> {
+  /** Runs a job between the starts and stops of the service. */
+  readonly enqueue: (job: () => Promise<void>) => void
+  /** Called when `impairments` or `lacks` may have changed. */
+  readonly changed: () => void
+  readonly printed: (resource: string, text: string) => void
+}
+
+interface Minor {
+  readonly name: string
+  readonly member: VerifiedResource
+  readonly monitors: Monitors
+  /** The earlier minor resources that it needs, directly or through others. */
+  readonly needs: readonly Minor[]
+  /** Parts of a `failed` resource may still run. It is `stuck` if its stop has failed too. */
+  state: "stopped" | "running" | "failed" | "stuck"
+  failures: Failures | undefined
+  /** It has not run since its latest failure. This outlasts a stop of the service. */
+  isBroken: boolean
+  /** It is broken beyond `restart_limit`, and has stopped cleanly, so another node may try it. */
+  isGivenUp: boolean
+}
+
+/** One period in which the required resources are running. */
+interface Run {
+  readonly right: Right
+  readonly ending: AbortController
+}
+
+export class MinorResources {
+  /** Replaced by a live change. */
+  service: Pick<ServiceConfig, "name" | "failureTimeout">
+  readonly #options: MinorOptions
+  readonly #all: Minor[] = []
+  #run: Run | undefined
+  /** False in maintenance, and in a new control process until its first status. */
+  #mayAct = false
+  #isQueued = false
+
+  constructor(options: MinorOptions) {
+    this.#options = options
+    this.service = options.service
+    for (const member of options.members) this.#all.push(this.#create(member))
+  }
+
+  /** Resolves once the preferred resources have been tried. Clients need not wait for the others. */
+  async start(right: Right, signal: AbortSignal): Promise<void> {
+    if (this.#all.length === 0 || signal.aborted) return
+    const run = { right, ending: new AbortController() }
+    this.#run = run
+    for (const minor of this.#all) minor.state = "stopped"
+    const later = this.#all.findLastIndex(isPreferred) + 1
+    await this.#startEach(this.#all.slice(0, later), run)
+    this.#options.enqueue(() => this.#startEach(this.#all.slice(later), run))
+  }
+
+  /** Takes over from an earlier control process. There is one finding for each minor resource. */
+  resume(epoch: string, findings: readonly Finding[]): void {
+    // Only the lease file can extend this right.
+    this.#run = { right: { epoch, deadline: monotonicNow() }, ending: new AbortController() }
+    for (const [index, minor] of this.#all.entries()) {
+      const finding = findings[index]
+      if (finding?.kind === "running") this.#noteRunning(minor)
+      else if (finding?.kind !== "stopped" || hasAllNeeds(minor))
+        this.#noteFailure(
+          minor,
+          "check",
+          finding && "reason" in finding ? finding.reason : endings.notRunning,
+        )
+    }
+  }
+
+  /** Cancels starts and checks. The caller stops the resources. */
+  end(): void {
+    this.#run?.ending.abort()
+    this.#run = undefined
+    for (const { monitors } of this.#all) monitors.end()
+  }
+
+  /** An operator ran `service cleanup`, so each resource gets another chance at once. */
+  forget(): void {
+    for (const minor of this.#all) {
+      minor.isGivenUp = false
+      if (this.#run === undefined) minor.isBroken = false
+      const reset = { count: 0, pauses: 0, inARow: 0, retryAt: undefined }
+      minor.failures &&= { ...minor.failures, ...reset }
+    }
+    this.#repairIfDue()
+  }
+
+  /** Called at least once a second. */
+  see({ services }: NodeStatus): void {
+    if (this.#all.length === 0) return
+    const { maintenance, impairment } = services.find(({ name }) => name === this.service.name) ?? {}
+    this.#mayAct = !maintenance
+    // Otherwise a resource that is broken on all nodes would move its service every hour (SPEC MR6).
+    const mayExpire = this.service.failureTimeout !== undefined || impairment?.cause !== "preferred-failed"
+    if (this.#run === undefined && mayExpire)
+      for (const minor of this.#all)
+        if (minor.failures && elapsed(minor.failures.at, monotonicNow()) >= this.#failureTimeout)
+          forgive(minor)
+    this.#repairIfDue()
+  }
+
+  /** The resources that have failed here, the preferred ones first. */
+  get impairments(): readonly Obstacle[] {
+    const isRunning = this.#run !== undefined
+    return this.#all
+      .flatMap((minor) => {
+        const { failures, isBroken } = minor
+        if (failures === undefined) return []
+        if (isBroken) return this.#obstacleOf(minor, failures.reason)
+        const isUnstable = isRunning && keepsFailing(failures, monotonicNow())
+        return isUnstable ? this.#obstacleOf(minor, endings.keepsFailing) : []
+      })
+      .sort((a, b) => Number(a.cause === "optional-failed") - Number(b.cause === "optional-failed"))
+  }
+
+  /** How many preferred resources this node cannot run. A restart within `restart_limit` does not count. */
+  get lacks(): number {
+    // A move would end in a failed stop, and so take the whole service down.
+    if (this.#run !== undefined && this.#all.some(({ state }) => state === "stuck")) return 0
+    return this.#preferredWithout(this.#all.filter(({ isGivenUp }) => isGivenUp))
+  }
+
+  /** What a stopped service would lack here: the resources that have failed, or whose program is missing. */
+  async precheck(isVisible: (resource: Resource) => boolean): Promise<Shortfall | undefined> {
+    const missing = new Map<Minor, Obstacle>()
+    for (const minor of this.#all) {
+      const { resource } = minor.member
+      const obstacle = await resource.precheck().catch(() => undefined)
+      if (obstacle !== undefined) missing.set(minor, this.#obstacleOf(minor, obstacle.detail))
+    }
+    const [obstacle] = [...this.impairments, ...missing.values()]
+    const broken = this.#all.filter(
+      (minor) => minor.isGivenUp || (missing.has(minor) && isVisible(minor.member.resource)),
+    )
+    return obstacle && { obstacle, lacks: this.#preferredWithout(broken) }
+  }
+
+  #preferredWithout(broken: readonly Minor[]): number {
+    return this.#all
+      .filter(isPreferred)
+      .filter((minor) => [minor, ...minor.needs].some((each) => broken.includes(each))).length
+  }
+
+  #obstacleOf(minor: Minor, reason: string): Obstacle {
+    const cause = this.#preferredWithout([minor]) > 0 ? "preferred-failed" : "optional-failed"
+    return { cause, detail: `${minor.name}: ${reason}` }
+  }
+
+  #create(member: VerifiedResource): Minor {
+    const { name, needs: needed = [] } = member.resource.config
+    const monitors = new Monitors({
+      service: this.service.name,
+      resources: [member.resource],
+      expected: () => "running",
+      epoch: () => this.#run?.right.epoch ?? neverStarted,
+      obstacleOf: async () => undefined,
+      emit: (event) => {
+        // In maintenance the checks continue, and repeat their report.
+        if (event.kind === "service-as-expected") this.#noteRunning(minor)
+        else if (event.kind === "service-died" && minor.state === "running")
+          this.#noteFailure(minor, "check", event.reason.slice(`${name}: `.length))
+        this.#repairIfDue()
+      },
+      printed: this.#options.printed,
+      stoppedIntervalMin: undefined,
+    })
+    const needs = this.#all
+      .filter((each) => needed.includes(each.name))
+      .flatMap((each) => [each, ...each.needs])
+    const minor: Minor = {
+      name,
+      member,
+      monitors,
+      needs: [...new Set(needs)],
+      state: "stopped",
+      failures: undefined,
+      isBroken: false,
+      isGivenUp: false,
+    }
+    return minor
+  }
+
+  #repairIfDue(): void {
+    this.#options.changed()
+    const run = this.#run
+    if (run === undefined || !this.#mayAct || this.#isQueued) return
+    if (this.#all.every(({ state }) => state === "running")) return
+    this.#isQueued = true
+    this.#options.enqueue(async () => {
+      this.#isQueued = false
+      for (const minor of this.#all.toReversed())
+        if (this.#mayAct && this.#mustStop(minor)) await this.#stop(minor, run)
+      for (const minor of this.#all) if (this.#mayAct && isDue(minor)) await this.#startEach([minor], run)
+    })
+  }
+
+  /** A resource stays for as long as one that needs it may still run (SPEC S34). */
+  #mustStop(minor: Minor): boolean {
+    if (this.#all.some(({ needs, state }) => needs.includes(minor) && state !== "stopped")) return false
+    if (minor.state === "stuck") return isDue(minor)
+    return minor.state === "failed" || (minor.state === "running" && !hasAllNeeds(minor))
+  }
+
+  async #stop(minor: Minor, { right, ending }: Run): Promise<void> {
+    if (ending.signal.aborted) return
+    minor.monitors.end()
+    const [failure] = await stopAll(this.#sequenceOf(minor), right.epoch)
+    if (failure === undefined) return this.#noteStopped(minor)
+    this.#noteFailure(minor, "operation", failure)
+    minor.state = "stuck"
+  }
+
+  async #startEach(minors: readonly Minor[], run: Run): Promise<void> {
+    for (const minor of minors)
+      if (minor.state === "stopped" && hasAllNeeds(minor) && !run.ending.signal.aborted)
+        await this.#start(minor, run)
+  }
+
+  async #start(minor: Minor, run: Run): Promise<void> {
+    const { resource } = minor.member
+    const { signal } = run.ending
+    // The stop after a failed start would fail too if the program is missing.
+    const missing = await resource
+      .precheck()
+      .then((expected) => expected && resource.obstacle())
+      .catch(() => undefined)
+    if (missing !== undefined) {
+      this.#noteFailure(minor, "operation", missing.detail)
+      return this.#noteStopped(minor)
+    }
+    const failed = await startFrom(this.#sequenceOf(minor), 0, run.right, signal)
+    if (signal.aborted) return
+    if (failed === undefined) return this.#noteRunning(minor)
+    this.#noteFailure(minor, "operation", reasonOf(failed.cause))
+    await this.#stop(minor, run)
+  }
+
+  /** It has no replica, because this stop must not release the writes of the resources that keep running. */
+  #sequenceOf({ member }: Minor): Sequence {
+    const { service, runtimeDirectory } = this.#options
+    return { service, runtimeDirectory, members: [member], replica: undefined }
+  }
+
+  #noteRunning(minor: Minor): void {
+    minor.state = "running"
+    forgive(minor)
+    minor.monitors.begin("soon")
+    this.#options.changed()
+  }
+
+  #noteStopped(minor: Minor): void {
+    minor.state = "stopped"
+    minor.isGivenUp = minor.isBroken && minor.failures?.retryAt !== undefined
+    this.#options.changed()
+  }
+
+  #noteFailure(minor: Minor, foundBy: Failure["foundBy"], reason: string): void {
+    const { config } = minor.member.resource
+    minor.state = "failed"
+    minor.isBroken = true
+    minor.failures = withFailure(
+      minor.failures,
+      { foundBy, reason, at: monotonicNow() },
+      config,
+      this.#failureTimeout,
+    )
+    this.#options.printed(minor.name, `has failed: ${reason}`)
+    this.#options.changed()
+  }
+
+  get #failureTimeout(): Millis {
+    return this.service.failureTimeout ?? defaults.failureTimeout
+  }
+}
+
+function isPreferred({ member }: Minor): boolean {
+  return member.resource.config.importance === "preferred"
+}
+
+function hasAllNeeds({ needs }: Minor): boolean {
+  return needs.every(({ state }) => state === "running")
+}
+
+function forgive(minor: Minor): void {
+  minor.isBroken = false
+  minor.isGivenUp = false
+}
+
+function isDue({ isBroken, failures }: Minor): boolean {
+  return !isBroken || failures?.retryAt === undefined || monotonicNow() >= failures.retryAt
+}

@@ -1,0 +1,100 @@
+/** Where a service runs whose minor resources fail (SPEC MR). The test plays the control processes. */
+import { expect, test } from "vitest"
+import { redactedStatus } from "../../../node-agent/control/witness/redaction.ts"
+import { openProblems } from "../../../node-agent/status/verdict/problems/open.ts"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
+import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { millis, nodeId, serviceName } from "../../../protocol/units.ts"
+import { calmConfigOf } from "../../support/calm.ts"
+import { answerAt } from "../world/status.ts"
+import { World } from "../world/world.ts"
+
+const service = serviceName("ledger")
+
+function started(keys: Partial<ServiceConfig> = {}) {
+  const plain = calmConfigOf("1x3")
+  const services = plain.services.map((each) => {
+    const minor = each.resources
+      .slice(0, 1)
+      .map((first) => ({ ...first, name: "stats", importance: "preferred" as const }))
+    return { ...each, ...keys, resources: [...each.resources, ...minor] }
+  })
+  const config = { ...plain, services }
+  const world = new World(config, { seed: 1 })
+  world.start()
+  world.runUntil(() => world.active(service).length > 0, 60_000)
+  world.run(3_000)
+  /** What each node has found out so far. */
+  const known = new Map<number, number>()
+  const told = new Map<number, string>()
+  /** Returns the owners in turn, while each node lacks this many resources once it has tried them. */
+  const owners = (lacking: readonly number[]): string => {
+    const seen: number[] = []
+    const follow = (): boolean => {
+      for (const id of [1, 2, 3]) {
+        const isOwner = world.core(id).activations.get(service)?.phase === "running"
+        if (isOwner && seen.at(-1) !== id) seen.push(id)
+        if (isOwner) known.set(id, lacking[id - 1] ?? 0)
+        const lacks = known.get(id)
+        const fault = {
+          cause: "preferred-failed",
+          detail: "stats: exit status 1",
+          isUncertain: true,
+          lacks,
+        } as const
+        const expected = lacks ? { ...fault, ...(isOwner && { isImpairment: true as const }) } : undefined
+        if (told.get(id) === JSON.stringify(expected)) continue
+        told.set(id, JSON.stringify(expected))
+        world.event(nodeId(id), { kind: "service-prechecked", service, expected })
+      }
+      return false
+    }
+    world.runUntil(follow, 20_000)
+    return seen.join("")
+  }
+  return { world, config, owners }
+}
+
+test.each([
+  [[1, 0, 0], "12"],
+  [[1, 1, 0], "123"],
+  [[1, 1, 1], "123"],
+  [[2, 1, 2], "1232"],
+])("[MR5] with nodes that lack %j, the owners are %s", (lacking, expected) => {
+  expect(started().owners(lacking)).toBe(expected)
+})
+
+test("[MR5] neither a failback nor a move goes to a node that lacks more", () => {
+  const { world, owners } = started({ failbackAfter: millis(1_000) })
+  expect(owners([1, 0, 0])).toBe("12")
+  const request = world.command(1, { kind: "service-move", service, to: nodeId(1) })
+  expect(owners([1, 0, 0])).toBe("2")
+  expect(JSON.stringify(world.answers.find((each) => each.request === request))).toContain(
+    "cannot run a preferred resource",
+  )
+  expect(judge(answerAt(world, 2)).next_failure.outcome).toBe("survived")
+})
+
+test("[MR4] a resource that fails everywhere degrades the status and pages, and a failover still works", () => {
+  const { world, config, owners } = started()
+  owners([1, 1, 1])
+  for (const id of [1, 3]) {
+    expect(judge(answerAt(world, id)).state).toBe("degraded")
+    expect(openProblems(redactedStatus(answerAt(world, id), config))).toMatchObject([
+      { kind: "service-incomplete", text: expect.stringMatching(/without stats: exit status 1$/) },
+    ])
+  }
+  world.kill(3)
+  world.run(10_000)
+  expect(world.active(service)).toEqual([1])
+})
+
+test("[MR6] after a cleanup, a standby that answers before the owner does not get the service", () => {
+  const { world, owners } = started()
+  owners([1, 1, 1])
+  world.command(1, { kind: "service-cleanup", service })
+  world.run(1_000)
+  world.event(nodeId(1), { kind: "service-prechecked", service, expected: undefined })
+  world.run(5_000)
+  expect(world.active(service)).toEqual([3])
+})
