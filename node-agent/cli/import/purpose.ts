@@ -5,11 +5,9 @@ const storage = /^(drbd(disk|upper)?|LVM(-activate)?|Filesystem|Raid1|mdraid|ZFS
 /** These prepare, announce or watch another program. */
 const accessories =
   /^(Route|SendArp|portblock|symlink|drbdlinks|Delay|MailTo|ClusterMon|nfsnotify|rpcbind|portmap|nfs-?(common|lock)|crond?|aws-?(vip|eip|vpc.*)|azure-lb|gcp-.*|.*\.timer|.*[_-]exporter)(\.service)?$/i
-/** Beside another program, these usually serve that program. */
-const backEnds = /^(mysqld?|mariadb|pgsql(ms)?|postgresql|redis|memcached|php[\d.]*-fpm)(?![a-z])/i
 
 /** The later a pattern, the less its resources say. Any other program says more than all of them. */
-const ranks = [backEnds, storage, addresses, accessories]
+const ranks = [storage, addresses, accessories]
 
 /**
  * `resources` are in start order. `typeOf` gives the name of the agent, unit or init script. Of equal ones the

@@ -31,6 +31,10 @@ export function isOcfAgent({ standard }: Primitive): boolean {
   return /^ocf$/.test(standard)
 }
 
+export function isAddress(primitive: Primitive): boolean {
+  return addressAgents.test(agentOf(primitive))
+}
+
 function isPostgresql(primitive: Primitive): boolean {
   return primitive.form === "promotable" && postgresqlAgents.test(agentOf(primitive))
 }
@@ -91,11 +95,16 @@ function unitOf(type: string): string {
   return /\.(service|target|mount|socket|timer|path|swap|automount)$/.test(type) ? type : `${type}.service`
 }
 
-/** Notes the parameter as kept, and returns its value. */
+/** Notes the parameter of a built-in kind, and returns its value. */
 function take(cib: Cib, primitive: Primitive, name: string, key: string): string | undefined {
   const setting = primitive.parameters.get(name)
   if (setting === undefined || setting.value === "") return undefined
-  cib.ledger.note(setting.element, "kept", `\`${key}\``, [primitive])
+  cib.ledger.note(
+    setting.element,
+    isAddress(primitive) ? { kept: "address" } : "changed",
+    withoutReview(`\`${key}\``),
+    [primitive],
+  )
   return setting.value
 }
 
@@ -157,7 +166,7 @@ function ocfParameters(cib: Cib, primitive: Primitive): Table | undefined {
     const isSecret = looksSecret(name, value)
     if (isSecret)
       cib.ledger.note(element, "lost", withoutReview("may hold a password, so it is not copied"), [primitive])
-    else cib.ledger.note(element, "kept", "in `parameters`", [primitive])
+    else cib.ledger.note(element, { kept: "parameter" }, "in `parameters`", [primitive])
     return isSecret ? [] : [[name, value]]
   })
   return kept.length === 0 ? undefined : Object.fromEntries(kept)
@@ -173,8 +182,7 @@ export function questionsOf(primitive: Primitive, { agent, unit }: Table): reado
       `add ${secrets.join(", ")} to the parameters of ${id}. They may hold passwords, so they were not copied.`,
     agent === replicatedDisk &&
       `the DRBD file of ${id} needs \`fencing resource-and-stonith\` and no fence-peer handlers. The import ` +
-        "cannot see that file. DRBD 9 is not supported. The programs on the disk are fenced only by DRBD " +
-        "and the gate, so they must not write anywhere else.",
+        "cannot see that file. DRBD 9 is not supported.",
     agent === "ocf:heartbeat:redis" &&
       form === "promotable" &&
       `prepare Redis for ${id} as docs/how-to/set-up/redis-drbd.md describes; it needs \`appendonly yes\`.`,

@@ -2,13 +2,21 @@
  * Reads the constraints as relations between primitives, with resource sets, tags and templates expanded.
  * A mandatory constraint that has no counterpart refuses the resources that it restricts.
  */
-import { notNeeded } from "../draft.ts"
+import { notNeeded, withoutReview } from "../draft.ts"
+import { isAddress } from "./agents.ts"
 import type { Cib } from "./cib.ts"
 import type { Node } from "./corosync.ts"
 import type { Primitive, Resources } from "./resources.ts"
-import { attributeOf, type CheckUse, checkUseOf, isSensor, requirementOfRule } from "./rules.ts"
+import {
+  attributeOf,
+  type CheckUse,
+  checkUseOf,
+  isSensor,
+  isServiceResource,
+  requirementOfRule,
+} from "./rules.ts"
 import { infinity, matcherOf, roleOf, scoreOf, truthOf } from "./values.ts"
-import { childrenOf, type Element } from "./xml.ts"
+import { childrenOf, type Element, subtree } from "./xml.ts"
 
 /** `dependent` runs with `on`, apart from it, or starts after it. */
 export interface Relation {
@@ -16,6 +24,8 @@ export interface Relation {
   readonly element: Element
   readonly dependent: Primitive
   readonly on: Primitive
+  /** `on` leaves a node on which `dependent` cannot run. */
+  readonly hasInfluence: boolean
 }
 
 export interface Location {
@@ -47,24 +57,42 @@ export class Constraints {
     this.#resources = resources
     this.#nodes = nodes
     this.#sensors = resources.primitives.filter(isSensor)
+    for (const element of cib.section("constraints")) this.#confineClone(element)
     for (const element of cib.section("constraints")) this.#read(element)
+  }
+
+  /** A clone that must run with a single resource has only one instance. */
+  #confineClone(element: Element): void {
+    const { attributes: given } = element
+    if (element.tag !== "rsc_colocation" || scoreOf(given.score) !== infinity) return
+    const followed = this.#mentions(element, given["with-rsc"], given["with-rsc-role"])
+    if (!followed.some((mention) => placeOf(mention) === "one")) return
+    for (const member of this.#mentions(element, given.rsc).flatMap(({ members }) => members))
+      if (member.form === "clone" && !truthOf(member.meta.get("globally-unique")?.value))
+        member.form = "single"
   }
 
   #read(element: Element): void {
     const { ledger } = this.#cib
     const { tag, attributes } = element
-    if (tag === "rsc_location" && /^cli-(prefer|ban|standby)-/.test(attributes.id ?? "")) {
+    const isMove = attributes.id?.startsWith("cli-prefer-")
+    const isExpiring = isMove && subtree(element).some((part) => part.tag === "date_expression")
+    if (tag === "rsc_location" && (isExpiring || /^cli-(ban|standby)-/.test(attributes.id ?? ""))) {
       ledger.note(
         element,
         "lost",
         "left over from a move or a ban; see `quorumbeat service move SERVICE NODE`",
       )
-      if (!attributes.id?.startsWith("cli-prefer-"))
+      if (!isMove)
         ledger.questions.add(
           `the ban ${attributes.id} is not imported, so ${attributes.rsc} may run on that node again. To keep it away, set \`nodes\` of its service.`,
         )
       return
     }
+    if (isMove)
+      ledger.questions.add(
+        `${attributes.id} is left over from a move, and still decides where ${attributes.rsc} runs. To end that, clear it and import again.`,
+      )
     const sets = childrenOf(element, "resource_set")
     const named = this.#named(element)
     const all = named.flatMap(({ members }) => members)
@@ -99,7 +127,6 @@ export class Constraints {
     return named
   }
 
-  /** Fence devices and sensors are left out, because they become no part of a service. */
   #mentions(at: Element, id?: string, role?: string, action?: string): readonly Mention[] {
     if (id === undefined) return []
     const cib = this.#cib
@@ -110,7 +137,7 @@ export class Constraints {
         element && (this.#resources.members.get(element) ?? (element.tag === "template" ? [] : undefined))
       if (known === undefined) return cib.fail(at, "names a resource that does not exist")
       cib.spend(1 + known.length, at)
-      const members = known.filter((each) => each.standard !== "stonith" && !isSensor(each))
+      const members = known.filter(isServiceResource)
       const resources = element?.tag === "template" ? members.map((each) => [each]) : [members]
       return resources.filter(({ length }) => length > 0).map((each) => ({ members: each, role, action }))
     })
@@ -128,9 +155,18 @@ export class Constraints {
   }
 
   #relate(kind: Relation["kind"], element: Element, dependent: Mention, on: Mention): void {
-    for (const each of dependent.members)
+    const influences = kind === "together" && (truthOf(element.attributes.influence) ?? isCritical(dependent))
+    // The later members of a group have influence only through its first one.
+    for (const [index, each] of dependent.members.entries())
       for (const other of on.members)
-        if (each !== other) this.relations.push({ kind, element, dependent: each, on: other })
+        if (each !== other)
+          this.relations.push({
+            kind,
+            element,
+            dependent: each,
+            on: other,
+            hasInfluence: influences && index === 0,
+          })
   }
 
   #colocation(element: Element, sets: readonly Element[]): void {
@@ -139,7 +175,6 @@ export class Constraints {
     const colocate = (pairs: readonly (readonly [Mention, Mention])[], score = given.score): void => {
       for (const [dependent, on] of pairs) this.#colocate(element, dependent, on, scoreOf(score ?? "0"))
     }
-    this.#cib.ledger.noteAttribute(element, "influence", "lost", "the resources of a service move together")
     colocate(this.#pairs(element, side("rsc"), side("with-rsc")))
     let previous: readonly Mention[] = []
     for (const set of sets) {
@@ -164,7 +199,16 @@ export class Constraints {
     const { ledger } = this.#cib
     const refuse = (reason: string): void => ledger.refuse(element, reason, dependent.members)
     const own = placeOf(dependent)
-    const other = placeOf(on)
+    const meansPrimary =
+      own === "one" && score === infinity && on.members[0]?.type === "drbd" && roleOf(on.role) === "started"
+    if (meansPrimary)
+      ledger.note(
+        element,
+        "changed",
+        "runs with DRBD's primary, although it names no role",
+        dependent.members,
+      )
+    const other = meansPrimary ? "one" : placeOf(on)
     if (score === undefined) refuse("expected a number or INFINITY as the score")
     else if (Math.abs(score) < infinity)
       ledger.note(element, "lost", "only a preference; each service is placed by its own `nodes`")
@@ -195,13 +239,6 @@ export class Constraints {
       for (const [earlier, later] of pairs)
         this.#sequence(element, earlier, later, kind ?? "Mandatory", truthOf(needsAll) !== false)
     }
-    if (truthOf(given.symmetrical) === false)
-      this.#cib.ledger.noteAttribute(
-        element,
-        "symmetrical",
-        "lost",
-        "stops are in the reverse order of starts",
-      )
     order(this.#pairs(element, first, then), given["require-all"])
     let previous: readonly Mention[] = []
     let needsAll: string | undefined
@@ -226,7 +263,24 @@ export class Constraints {
     const isUp = both(/^(start|promote)$/)
     const isDown = both(/^(stop|demote)$/)
     const relation = kind === "Optional" ? "preferably-after" : "after"
-    if (kind === "Serialize") ledger.note(element, "lost", "different services may start at the same time")
+    const isOneWay = truthOf(element.attributes.symmetrical) === false
+    const isPrimaryFirst = earlier.members.every(({ form, type }) => form === "promotable" && type !== "drbd")
+    if (isOneWay && isUp) {
+      const reason = "also applies to stops, in reverse"
+      ledger.note(
+        element,
+        "changed",
+        isPrimaryFirst ? withoutReview("the primary starts first") : reason,
+        later.members,
+      )
+    }
+    if (isOneWay && isDown && isPrimaryFirst && later.members.every(isAddress))
+      ledger.note(element, "lost", notNeeded("a database stops before the addresses of its service"))
+    else if (isOneWay && isDown) ledger.note(element, "lost", "stops are in the reverse order of starts")
+    else if (isUp && earlier.members.every(isAddress) && later.members[0]?.form === "clone")
+      ledger.note(element, "lost", "a clone does not wait for an address, and does not restart when it moves")
+    else if (kind === "Serialize")
+      ledger.note(element, "lost", "different services may start at the same time")
     else if (isUp && needsAll) this.#relate(relation, element, later, earlier)
     else if (isDown && needsAll) this.#relate(relation, element, earlier, later)
     else if (kind === "Optional") ledger.note(element, "lost", "an optional order that has no counterpart")
@@ -278,6 +332,14 @@ export class Constraints {
     if (check !== undefined) return { scores: new Map(), check }
     return "a rule can only test node names, or whether one ping or ethmonitor clone succeeds"
   }
+}
+
+/** A group has a value of its own, which its members may override for themselves. */
+function isCritical({ members }: Mention): boolean {
+  const setting = members
+    .flatMap(({ meta }) => meta.get("critical") ?? [])
+    .find(({ element }) => members.length === 1 || element.parent?.parent?.tag !== "primitive")
+  return truthOf(setting?.value) !== false
 }
 
 /** On how many nodes the role runs. Undefined for a promotable clone in another role than promoted. */

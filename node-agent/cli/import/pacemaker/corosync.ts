@@ -9,7 +9,6 @@ import {
   type DraftNode,
   type Explanation,
   type GivenLinks,
-  type ImportStatus,
   inputFailure,
   type LedgerEntry,
   Names,
@@ -17,7 +16,9 @@ import {
   remarkOf,
   withoutReview,
 } from "../draft.ts"
+import { type Tolerance, toleranceFor } from "../profile.ts"
 import type { Cib } from "./cib.ts"
+import { type Judgement, statusOf } from "./kept.ts"
 import type { Element } from "./xml.ts"
 
 export interface Node extends DraftNode {
@@ -28,7 +29,8 @@ export interface Node extends DraftNode {
 
 export interface Membership {
   readonly cluster: string | undefined
-  readonly profile: string | undefined
+  readonly profile: Tolerance["profile"]
+  readonly timings: Tolerance["timings"]
   readonly nodes: readonly Node[]
   readonly tieBreaker: string | undefined
   readonly ledger: readonly LedgerEntry[]
@@ -39,15 +41,13 @@ interface Line {
   readonly path: string
   readonly key: string
   readonly value: string
-  outcome?: readonly [ImportStatus, Explanation]
+  outcome?: readonly [Judgement, Explanation]
 }
 
 /** The settings of one `node` section. */
 type Listed = ReadonlyMap<string, Line>
 
 const pathMax = 100
-/** With a token timeout of this length, the operator has allowed for slow machines. */
-const relaxedToken = 3_000
 
 export function readMembership(file: string, text: string, cib: Cib, given: GivenLinks): Membership {
   const { lines, listed } = readLines(file, text)
@@ -56,10 +56,11 @@ export function readMembership(file: string, text: string, cib: Cib, given: Give
   const named = setting("totem.cluster_name")
   const lower = named?.value.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-")
   const cluster = lower?.replace(/^-/, "").slice(0, 63) || undefined
-  decide(named, cluster === named?.value ? "kept" : "changed", `cluster = "${cluster ?? "main"}"`)
-  const token = setting("totem.token")
-  const profile = Number(token?.value) >= relaxedToken ? "relaxed" : undefined
-  decide(token, "changed", `profile = "${profile ?? "industrial"}", which sets all timings`)
+  decide(named, cluster === named?.value ? { kept: "name" } : "changed", `cluster = "${cluster ?? "main"}"`)
+  const timers = ["token", "token_coefficient", "consensus"].map((key) => setting(`totem.${key}`))
+  const { profile, timings, reason, questions } = toleranceFor(pauseOf(file, timers, listed.length))
+  for (const timer of timers) decide(timer, "changed", withoutReview(reason))
+  for (const question of questions) cib.ledger.questions.add(question)
   const chosen = setting("quorum.auto_tie_breaker_node")
   const id = chosen?.value.split(/\s+/)[0]
   const index = id === "highest" ? -1 : listed.findIndex((node) => node.get("nodeid")?.value === id)
@@ -73,12 +74,35 @@ export function readMembership(file: string, text: string, cib: Cib, given: Give
     cib.ledger.questions.add("the quorum device is not used any more; give `init` a witness in its place.")
   const ledger = lines.map((each) => {
     const [verdict, reason] = each.outcome ?? generalOutcome(each)
-    return { file, line: each.line, setting: `${each.path}.${each.key}`, ...remarkOf(verdict, reason) }
+    return {
+      file,
+      line: each.line,
+      setting: `${each.path}.${each.key}`,
+      ...remarkOf(statusOf(verdict), reason),
+    }
   })
-  return { cluster, profile, nodes, tieBreaker: isOn ? tieBreaker : undefined, ledger }
+  return { cluster, profile, timings, nodes, tieBreaker: isOn ? tieBreaker : undefined, ledger }
 }
 
-function decide(line: Line | undefined, verdict: ImportStatus, reason: Explanation): void {
+/** In ms, from corosync.conf(5) of Corosync 3.1. Earlier versions had a shorter token timeout. */
+const defaultToken = 3_000
+const defaultCoefficient = 650
+
+/**
+ * The silence in ms after which Corosync drops a node. It waits for the token and then for consensus, and
+ * a node that answers before both have timed out stays a member.
+ */
+function pauseOf(file: string, timers: readonly (Line | undefined)[], nodeCount: number): number {
+  const [base, coefficient = defaultCoefficient, consensus] = timers.map((timer) => {
+    if (timer !== undefined && !/^\d{1,10}$/.test(timer.value))
+      throw inputFailure({ file, line: timer.line }, `${timer.key}: expected a number of milliseconds`)
+    return timer && Number(timer.value)
+  })
+  const token = (base || defaultToken) + Math.max(nodeCount - 2, 0) * coefficient
+  return token + (consensus || Math.round(1.2 * token))
+}
+
+function decide(line: Line | undefined, verdict: Judgement, reason: Explanation): void {
   if (line !== undefined) line.outcome = [verdict, reason]
 }
 
@@ -137,15 +161,19 @@ function nodesOf(listed: readonly Listed[], cib: Cib, given: GivenLinks, port: n
   const unresolved: string[] = []
   const nodes = sources.map(({ keys, uname, element }, index) => {
     const name = names.take(nameShape.test(uname) ? uname : (uname.split(".")[0] ?? ""))
-    decide(keys.get("name"), name === uname ? "kept" : "changed", `node ${name}`)
+    decide(keys.get("name"), name === uname ? { kept: "name" } : "changed", `node ${name}`)
     const id = keys.get("nodeid")
     decide(
       id,
-      Number(id?.value) === index + 1 ? "kept" : "changed",
+      Number(id?.value) === index + 1 ? { kept: "name" } : "changed",
       `id = ${index + 1}, if they join in order`,
     )
     const votes = Number(keys.get("quorum_votes")?.value ?? 1)
-    decide(keys.get("quorum_votes"), "kept", `votes = ${votes}`)
+    decide(
+      keys.get("quorum_votes"),
+      "changed",
+      withoutReview(`votes = ${votes}, beside the vote of a witness`),
+    )
     const rings = [...keys.values()]
       .filter(({ key }) => /^ring[0-7]_addr$/.test(key))
       .sort((a, b) => a.key.localeCompare(b.key))
@@ -201,7 +229,7 @@ function hostsOf(rings: readonly Line[], given: readonly string[]): readonly str
   return rings.map((ring) => given[names.indexOf(ring)] ?? bracketed(ring.value))
 }
 
-const generalOutcomes: readonly (readonly [RegExp, ImportStatus, Explanation])[] = [
+const generalOutcomes: readonly (readonly [RegExp, Judgement, Explanation])[] = [
   [/^quorum\.(two_node|device\.(?!heuristics))/, "changed", "a witness decides between two halves"],
   [/^quorum\.device\.heuristics\./, "lost", "quorum does not depend on programs; use a [[check]]"],
   [/^quorum\.(provider|expected_votes)$/, "lost", notNeeded("quorum follows from the nodes' votes")],
@@ -213,7 +241,7 @@ const generalOutcomes: readonly (readonly [RegExp, ImportStatus, Explanation])[]
   [/^(system|qb|uidgid|service|amf|aisexec|resources)?\./, "lost", notNeeded("concerns only Corosync")],
 ]
 
-function generalOutcome({ path, key, value }: Line): readonly [ImportStatus, Explanation] {
+function generalOutcome({ path, key, value }: Line): readonly [Judgement, Explanation] {
   if (path === "quorum" && value === "0") return ["lost", notNeeded("it is off")]
   if (path === "nozzle") return ["lost", "there is no network interface over the cluster's links"]
   const [, verdict = "lost", reason = "has no counterpart"] =

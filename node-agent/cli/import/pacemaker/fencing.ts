@@ -61,7 +61,7 @@ export function readFencing(
       const name = names.take(primitive.id)
       const covered = targets.map(({ node }) => node)
       const table = tableOf(device, name, level, covered)
-      cib.ledger.note(primitive.element, "kept", `[[fence]] ${name}`, [primitive])
+      cib.ledger.note(primitive.element, { kept: "fence-device" }, `[[fence]] ${name}`, [primitive])
       for (const parent of [primitive.group, primitive.clone])
         if (parent !== undefined) cib.ledger.note(parent, "changed", "any node can use a fence device")
       if (secrets.length > 0)
@@ -160,7 +160,7 @@ function deviceKeys(surroundings: SourceCluster, primitive: Primitive): Pick<Dev
     // Fence agents accept both spellings, and cluster.toml only this one.
     const key = name.replaceAll("-", "_")
     if (/^pcmk_host_(list|map|check|argument)$/.test(key))
-      ledger.note(element, "kept", "`nodes` and `plugs`", [primitive])
+      ledger.note(element, { kept: "fence-hosts" }, "`nodes` and `plugs`", [primitive])
     else if (/^(pcmk_delay_(base|max)|delay)$/.test(key))
       ledger.otherwiseLost(element, notNeeded("only the side with quorum fences, so there is no race"))
     else if (/^(pcmk_|action$|stonith_timeout$|priority$)/.test(key)) continue
@@ -171,22 +171,30 @@ function deviceKeys(surroundings: SourceCluster, primitive: Primitive): Pick<Dev
       ])
     } else {
       kept.push([key, value])
-      ledger.note(element, "kept", "in `parameters`", [primitive])
+      ledger.note(element, { kept: "fence-parameter" }, "in `parameters`", [primitive])
     }
   }
   for (const element of primitive.operations)
     ledger.otherwiseLost(element, notNeeded("each node checks the device every five minutes"))
   const actions = [parameters.get("pcmk_reboot_action"), property(surroundings, "action")]
   const action = actions.some((each) => /^(power)?off$/.test(each?.value ?? "")) ? "off" : "reboot"
-  for (const each of actions)
-    if (each !== undefined) ledger.note(each.element, "kept", "`action`", [primitive])
+  for (const { element } of actions.filter((each) => each !== undefined)) {
+    if (action === "off") ledger.note(element, { kept: "fence-action" }, "`action`", [primitive])
+    else
+      ledger.note(element, "changed", withoutReview("`action`, as a power-off and a power-on"), [primitive])
+  }
   const limit =
     parameters.get(`pcmk_${action}_timeout`) ??
     parameters.get("stonith-timeout") ??
     property(surroundings, "timeout")
   const timeout = durationOf(limit?.value) || undefined
   if (limit !== undefined && timeout !== undefined)
-    ledger.note(limit.element, "kept", "`timeout_ms`", [primitive])
+    ledger.note(
+      limit.element,
+      timeout > bounds.resourceTimeout ? "changed" : { kept: "fence-timeout" },
+      "`timeout_ms`",
+      [primitive],
+    )
   const keys = {
     action,
     parameters: kept.length === 0 ? undefined : Object.fromEntries(kept),
@@ -222,7 +230,7 @@ function levelsOf(
     const level = able.filter(({ primitive }) => ids.has(primitive.id))
     const isWhole = level.length > 0 && level.length === ids.size
     for (const element of elements) {
-      if (isWhole) ledger.note(element, "kept", "`level` of its devices")
+      if (isWhole) ledger.note(element, { kept: "fence-level" }, "`level` of its devices")
       else ledger.note(element, "lost", `needs a device that is not imported for ${node.name}`)
     }
     return isWhole ? [level] : []

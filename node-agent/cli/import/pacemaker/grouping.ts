@@ -1,4 +1,6 @@
 /** Finds the primitives that form one service, and their start order. */
+import { withoutReview } from "../draft.ts"
+import { isAddress } from "./agents.ts"
 import type { Cib } from "./cib.ts"
 import type { Relation } from "./constraints.ts"
 import type { Primitive } from "./resources.ts"
@@ -11,8 +13,9 @@ export function connectedSets(
 ): readonly (readonly Primitive[])[] {
   const sets = new Map(primitives.map((primitive) => [primitive, [primitive]]))
   const join = (one: Primitive, other: Primitive): void => {
-    const [kept = [], merged = []] = [sets.get(one), sets.get(other)]
-    if (kept === merged) return
+    const kept = sets.get(one)
+    const merged = sets.get(other)
+    if (kept === undefined || merged === undefined || kept === merged) return
     kept.push(...merged)
     for (const primitive of merged) sets.set(primitive, kept)
   }
@@ -21,7 +24,9 @@ export function connectedSets(
   return [...Map.groupBy(primitives, (primitive) => sets.get(primitive)).values()]
 }
 
-function neighboursInGroups(primitives: readonly Primitive[]): readonly (readonly [Primitive, Primitive])[] {
+export function neighboursInGroups(
+  primitives: readonly Primitive[],
+): readonly (readonly [Primitive, Primitive])[] {
   return primitives.flatMap((primitive, index) => {
     const next = primitives[index + 1]
     return primitive.group !== undefined && next?.group === primitive.group
@@ -62,8 +67,13 @@ export function inStartOrder(
         : "contradicts a group or another order"
     if (!predecessors(on).has(dependent)) {
       earlier.get(dependent)?.add(on)
-      ledger.note(element, "kept", "the order of the resources in their service", members)
-    } else if (kind === "after") ledger.refuse(element, reason, members)
+      const text = "the order of the resources in their service"
+      if (kind === "after")
+        ledger.note(element, { kept: element.children.length > 0 ? "order-set" : "order" }, text, members)
+      else
+        ledger.note(element, "changed", withoutReview(`${text}, which may also apply to restarts`), members)
+    } else if (kind === "after" && !(dependent === replicated && isAddress(on)))
+      ledger.refuse(element, reason, members)
     else ledger.note(element, "lost", reason)
   }
   const sorted = new Set<Primitive>()

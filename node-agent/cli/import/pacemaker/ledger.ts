@@ -4,7 +4,6 @@
  */
 import {
   type Explanation,
-  type ImportStatus,
   type LedgerEntry,
   notNeeded,
   type Remark,
@@ -12,6 +11,7 @@ import {
   verdicts,
   withoutReview,
 } from "../draft.ts"
+import { type Judgement, type KeptKind, statusOf } from "./kept.ts"
 import { type Element, subtree, titleOf } from "./xml.ts"
 
 /** A resource that settings belong to. If it is refused, they are not in the draft either. */
@@ -21,6 +21,7 @@ export interface Owner {
 }
 
 interface Note extends Remark {
+  readonly kept?: KeptKind
   readonly owners?: readonly Owner[]
   /** The reason names another element. */
   readonly isDerived?: true
@@ -84,14 +85,16 @@ const partsOfConstraints = ["resource_set", "resource_ref", "rule", "expression"
 
 export class Ledger {
   readonly questions = new Set<string>()
+  /** The kinds of the settings that `entries` has listed as kept. */
+  readonly kept = new Set<KeptKind>()
   readonly #notes = new Map<Element, Note[]>()
   readonly #fallbacks = new Map<Element, Note>()
   readonly #attributes = new Map<Element, Map<string, Note>>()
 
   /** An element that several resources share gets the worst verdict among those in the draft. */
-  note(element: Element, verdict: ImportStatus, reason: Explanation, owners: readonly Owner[] = []): void {
+  note(element: Element, verdict: Judgement, reason: Explanation, owners: readonly Owner[] = []): void {
     const notes = this.#notes.get(element) ?? []
-    notes.push({ ...remarkOf(verdict, reason), owners })
+    notes.push({ ...noteOf(verdict, reason), owners })
     this.#notes.set(element, notes)
   }
 
@@ -101,9 +104,9 @@ export class Ledger {
   }
 
   /** Gives an attribute its own entry, if the element has it. */
-  noteAttribute(element: Element, name: string, verdict: ImportStatus, reason: Explanation): void {
+  noteAttribute(element: Element, name: string, verdict: Judgement, reason: Explanation): void {
     const notes = this.#attributes.get(element) ?? new Map<string, Note>()
-    this.#attributes.set(element, notes.set(name, remarkOf(verdict, reason)))
+    this.#attributes.set(element, notes.set(name, noteOf(verdict, reason)))
   }
 
   refuse(element: Element, reason: string, owners: readonly Owner[]): void {
@@ -138,6 +141,7 @@ export class Ledger {
       const implied = element.tag === "nvpair" ? ["id", "name", "value"] : ["id"]
       const names = Object.keys(element.attributes).filter((name) => !implied.includes(name))
       const own = names.map((name) => [name, this.#attributeNote(element, name, note)] as const)
+      for (const each of [note, ...own.map(([, its]) => its)]) if (each?.kept) this.kept.add(each.kept)
       const covered = own.flatMap(([name, its]) => (its === undefined ? name : []))
       return [
         entry(covered.length === 0 ? setting : `${setting} (${covered.join(", ")})`, note),
@@ -148,6 +152,7 @@ export class Ledger {
 
   #attributeNote(element: Element, name: string, ofElement: Note): Note | undefined {
     const noted = this.#attributes.get(element)?.get(name)
+    if (noted?.verdict === "kept" && !isInDraft(ofElement)) return undefined
     if (noted !== undefined || !isInDraft(ofElement)) return noted
     if (name === "description") return remarkOf("lost", notNeeded("only a comment"))
     return understands(element.tag, name) ? undefined : { verdict: "lost", reason: "has no counterpart" }
@@ -158,7 +163,7 @@ export class Ledger {
     const refusalOf = (note: Note) => note.owners?.find(({ refusal }) => refusal !== undefined)?.refusal
     const [worst] = notes
       .filter((note) => refusalOf(note) === undefined)
-      .sort((a, b) => verdicts.indexOf(b.verdict) - verdicts.indexOf(a.verdict))
+      .sort((a, b) => weightOf(b) - weightOf(a))
     if (worst !== undefined && !(ofParent?.verdict === "lost" && isInDraft(worst))) return worst
     if (worst === undefined && notes[0] !== undefined)
       return { verdict: "refused", reason: `depends on ${refusalOf(notes[0])}`, isDerived: true }
@@ -170,6 +175,15 @@ export class Ledger {
     if (containers.includes(element.tag)) return { verdict: "kept", reason: "see its entries" }
     return this.#fallbacks.get(element) ?? { verdict: "lost", reason: "has no counterpart" }
   }
+}
+
+function noteOf(verdict: Judgement, reason: Explanation): Note {
+  return { ...remarkOf(statusOf(verdict), reason), ...(typeof verdict !== "string" && verdict) }
+}
+
+/** Of two notes with the same verdict, one that needs a review weighs more. */
+function weightOf({ verdict, isNeedless }: Note): number {
+  return 2 * verdicts.indexOf(verdict) + (isNeedless ? 0 : 1)
 }
 
 function isInDraft({ verdict }: Note): boolean {

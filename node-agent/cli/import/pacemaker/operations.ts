@@ -1,5 +1,6 @@
 /** Turns the `op` elements of a primitive into the timeouts and the monitor interval of its resource. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
+import { defaults as ownDefaults } from "../../../../protocol/configuration/profiles.ts"
 import { notNeeded, type Table, withoutReview } from "../draft.ts"
 import type { Cib, Setting } from "./cib.ts"
 import type { Primitive } from "./resources.ts"
@@ -47,13 +48,24 @@ export function operationOf(cib: Cib, primitive: Primitive, name: string): Opera
     .sort((a, b) => rank(a) - rank(b) || (interval(a) ?? 0) - (interval(b) ?? 0))[0]
 }
 
+/** The `on-fail` of a start or a monitor. */
+export function reactionOf(cib: Cib, primitive: Primitive, name: string): string {
+  return operationOf(cib, primitive, name)?.get("on-fail")?.value ?? "restart"
+}
+
+/** An OCF agent's advice raises these values (SPEC H7.2.1). */
+const raisedTimeouts: Table = {
+  start_timeout_ms: ownDefaults.startTimeout,
+  monitor_timeout_ms: ownDefaults.monitorTimeout,
+}
+
 /** The level of the monitor that is taken over. Pacemaker also accepts it as a parameter of the resource. */
 export function checkLevelOf(cib: Cib, primitive: Primitive): number | undefined {
   const monitor = operationOf(cib, primitive, "monitor")
   const own = monitor && cib.settings([monitor.element], "instance_attributes", [primitive])
   const setting = own?.get("OCF_CHECK_LEVEL") ?? primitive.parameters.get("OCF_CHECK_LEVEL")
   if (setting === undefined || !/^\d{1,2}$/.test(setting.value)) return undefined
-  cib.ledger.note(setting.element, "kept", "`check_level`", [primitive])
+  cib.ledger.note(setting.element, { kept: "check-level" }, "`check_level`", [primitive])
   return Number(setting.value) || undefined
 }
 
@@ -73,6 +85,7 @@ export function timingKeys(
         ? notNeeded("this kind of resource is built in, and is checked every second")
         : "only start, stop and monitor have their own timeouts",
     )
+  const takesAdvice = /^ocf$/.test(primitive.standard) && primitive.form !== "promotable"
   const take = (key: string, setting: Setting | undefined, max: number, isShared: boolean): string[] => {
     const duration = durationOf(setting?.value)
     if (setting === undefined || duration === 0) return []
@@ -82,8 +95,20 @@ export function timingKeys(
     }
     keys[key] = clamp(duration, 1, max)
     if (duration > max) ledger.note(setting.element, "changed", `${key} = ${max}, the maximum`, [primitive])
+    if (duration === raisedTimeouts[key] && takesAdvice)
+      ledger.note(
+        setting.element,
+        "changed",
+        withoutReview(`${key} = ${duration}, or more if the agent advises it`),
+        [primitive],
+      )
     if (isShared)
-      ledger.note(setting.element, "kept", withoutReview("written out in each resource"), [primitive])
+      ledger.note(
+        setting.element,
+        { kept: "default-timeout" },
+        withoutReview("written out in each resource"),
+        [primitive],
+      )
     return [`${key} = ${keys[key]}`]
   }
   for (const name of names) {
@@ -95,9 +120,17 @@ export function timingKeys(
       ...take("monitor_interval_ms", interval, bounds.monitorInterval, interval?.element.tag !== "op"),
     ]
     if (operation === undefined) continue
-    ledger.note(operation.element, "kept", taken.join(", ") || "with the default timeout", [primitive])
+    ledger.note(operation.element, { kept: "operation" }, taken.join(", ") || "with the default timeout", [
+      primitive,
+    ])
     for (const [attribute, reason] of Object.entries(lostAttributes))
       ledger.noteAttribute(operation.element, attribute, "lost", reason)
+    if (
+      name !== "stop" &&
+      primitive.form === "single" &&
+      operation.element.attributes["on-fail"] === "restart"
+    )
+      ledger.noteAttribute(operation.element, "on-fail", { kept: "on-fail" }, "`restart_limit`")
   }
   return keys
 }

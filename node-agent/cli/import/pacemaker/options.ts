@@ -1,14 +1,15 @@
 /** The parts of the CIB that concern the whole cluster: its properties, nodes, alerts and access rules. */
-import { type Explanation, type ImportStatus, notNeeded } from "../draft.ts"
+import { type Explanation, notNeeded } from "../draft.ts"
 import type { Cib, Settings } from "./cib.ts"
 import type { Node } from "./corosync.ts"
+import type { Judgement } from "./kept.ts"
 import type { Owner } from "./ledger.ts"
 import { truthOf } from "./values.ts"
 import { childrenOf } from "./xml.ts"
 
 export const noUtilization = "placement does not consider capacity"
 
-const outcomes: readonly (readonly [RegExp, ImportStatus, Explanation])[] = [
+const outcomes: readonly (readonly [RegExp, Judgement, Explanation])[] = [
   [
     /^(dc-version|cluster-infrastructure|cluster-name|last-lrm-refresh|expected-quorum-votes)$/,
     "lost",
@@ -22,7 +23,8 @@ const outcomes: readonly (readonly [RegExp, ImportStatus, Explanation])[] = [
   [/^(have-watchdog|(stonith|fencing)-watchdog-timeout)$/, "changed", "the agent feeds the watchdog itself"],
   [/^(stonith|fencing)-enabled$/, "changed", "each service has a fencing method, its `proof`"],
   [/^no-quorum-policy$/, "changed", "nodes without quorum stop their services; two nodes need a witness"],
-  [/^symmetric-cluster$/, "kept", "decides the `nodes` of each service"],
+  [/^symmetric-cluster$/, { kept: "symmetric-cluster" }, "decides the `nodes` of each service"],
+  [/^start-failure-is-fatal$/, { kept: "start-failure-is-fatal" }, "a failed start moves the service"],
   [/^(stop-all-resources|is-managed-default)$/, "changed", "decides the `mode` of each service"],
   [/^(stonith|fencing)-(action|timeout)$/, "lost", notNeeded("no fence device uses it")],
   [/^priority-fencing-delay$/, "lost", notNeeded("only the side with quorum fences")],
@@ -39,6 +41,13 @@ export function readProperties(cib: Cib, owners: readonly Owner[]): Settings {
     if (verdict === "lost") ledger.otherwiseLost(element, reason)
     else if (verdict !== undefined) ledger.note(element, verdict, reason)
   }
+  const fatal = properties.get("start-failure-is-fatal")
+  if (fatal !== undefined && truthOf(fatal.value) === false)
+    ledger.note(
+      fatal.element,
+      "changed",
+      "minor resources without a migration-threshold are retried in place, but any other failed start moves the service at once",
+    )
   if (truthOf(properties.get("maintenance-mode")?.value))
     ledger.questions.add(
       "Pacemaker is in maintenance mode, so it leaves its resources running when it stops. End that mode " +
@@ -57,7 +66,7 @@ export function noteNodes(cib: Cib, nodes: readonly Node[]): void {
     const node = nodes.find((each) => each.element === element)
     if (element.attributes.type === "remote") ledger.refuse(element, "remote nodes are not supported", [])
     else if (node === undefined) ledger.note(element, "lost", "corosync.conf does not have this node")
-    else ledger.note(element, node.name === node.uname ? "kept" : "changed", `node ${node.name}`)
+    else ledger.note(element, node.name === node.uname ? { kept: "name" } : "changed", `node ${node.name}`)
     if (node === undefined) continue
     for (const set of childrenOf(element, "utilization")) ledger.note(set, "lost", noUtilization)
     for (const [name, pair] of cib.settings([element], "instance_attributes", [])) {

@@ -1,16 +1,11 @@
 /** The keys that say where and when a service runs, from locations and meta attributes. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
-import {
-  type Explanation,
-  type ImportStatus,
-  notNeeded,
-  remarkOf,
-  type Table,
-  withoutReview,
-} from "../draft.ts"
+import { type Explanation, notNeeded, remarkOf, type Table, withoutReview } from "../draft.ts"
 import type { Cib, Settings } from "./cib.ts"
 import type { Location } from "./constraints.ts"
 import type { Node } from "./corosync.ts"
+import type { Arrangement } from "./importance.ts"
+import type { Judgement, KeptKind } from "./kept.ts"
 import type { Primitive } from "./resources.ts"
 import { clamp, durationOf, infinity, roleOf, scoreOf, sumOfScores, truthOf } from "./values.ts"
 import { subtree } from "./xml.ts"
@@ -31,8 +26,9 @@ export interface Placement {
 /** `locations` are those of the members. */
 export function placementOf(
   surroundings: SourceCluster,
-  members: readonly Primitive[],
+  { members, minors }: Arrangement,
   locations: readonly Location[],
+  stopped: ReadonlySet<Primitive>,
 ): Placement {
   const { cib, properties } = surroundings
   const scores = nodeScores(surroundings, members, locations)
@@ -43,10 +39,20 @@ export function placementOf(
   for (const { element, check } of locations)
     if (check === undefined)
       cib.ledger.note(element, "changed", withoutReview(`nodes = ${nodes.join(", ")}`), members)
+  for (const { element, members: named, scores: own, check } of locations) {
+    const excludes = check?.key === "require" || [...own.values()].some((score) => score < 0)
+    if (excludes && named.every((member) => minors.has(member)))
+      cib.ledger.note(
+        element,
+        "changed",
+        `excludes nodes for the whole service, and in Pacemaker only for ${named[0]?.id} and its dependents`,
+        members,
+      )
+  }
   const meta = new Meta(cib, members)
   checkClones(meta, nodes.length)
   const listed = { nodes: isDefault ? undefined : nodes }
-  const idle = idleMembers(meta, properties)
+  const idle = idleMembers(meta, properties, stopped)
   const questions = locations.flatMap((location) => questionsOn(location, nodes))
   if (isClone) {
     for (const { element } of idle)
@@ -126,7 +132,7 @@ class Meta {
   /** Notes the outcome for each member that has the attribute. */
   judge(
     name: string,
-    outcomeOf: (value: string, member: Primitive) => readonly [ImportStatus, Explanation],
+    outcomeOf: (value: string, member: Primitive) => readonly [Judgement, Explanation],
   ): void {
     for (const member of this.members) {
       const setting = member.meta.get(name)
@@ -147,7 +153,8 @@ function checkClones(meta: Meta, nodeCount: number): void {
   const demand = (name: string, holds: (value: string) => boolean, refusal: string): void =>
     meta.judge(name, (value, { form }) => {
       if (form === "single") return ["lost", notNeeded("applies only to clones")]
-      return holds(value) ? ["kept", "as in Pacemaker"] : ["refused", refusal]
+      const kept: KeptKind = /^(promot|master)/.test(name) ? "promotion-option" : "clone-option"
+      return holds(value) ? [{ kept }, "as in Pacemaker"] : ["refused", refusal]
     })
   const isOne = (value: string): boolean => Number(value) === 1
   for (const name of ["promoted-max", "master-max", "promoted-node-max", "master-node-max"])
@@ -162,16 +169,22 @@ function checkClones(meta: Meta, nodeCount: number): void {
   )
   meta.judge("remote-node", () => ["refused", "guest nodes are not supported"])
   meta.judge("collocated", (value) =>
-    truthOf(value) === false ? ["refused", "a service runs on one node"] : ["kept", "as in Pacemaker"],
+    truthOf(value) === false
+      ? ["refused", "a service runs on one node"]
+      : ["lost", notNeeded("it is the default")],
   )
 }
 
 /** The members that Pacemaker would not start. */
-function idleMembers(meta: Meta, properties: Settings): readonly Primitive[] {
-  const idle = new Set<Primitive>()
-  const judge = (isIdle: boolean, member: Primitive): readonly [ImportStatus, Explanation] => {
+function idleMembers(
+  meta: Meta,
+  properties: Settings,
+  stopped: ReadonlySet<Primitive>,
+): readonly Primitive[] {
+  const idle = new Set(meta.members.filter((member) => stopped.has(member)))
+  const judge = (isIdle: boolean, member: Primitive): readonly [Judgement, Explanation] => {
     if (isIdle) idle.add(member)
-    return isIdle ? ["changed", 'mode = "manual"'] : ["kept", "the cluster starts it"]
+    return idle.size > 0 ? ["changed", 'mode = "manual"'] : [{ kept: "started" }, "the cluster starts it"]
   }
   meta.judge("target-role", (value, member) => {
     const role = roleOf(value)
@@ -187,36 +200,40 @@ function idleMembers(meta: Meta, properties: Settings): readonly Primitive[] {
   return isAllIdle ? meta.members : [...idle]
 }
 
-/** A service has one count of failures, so the strictest member decides. For both keys, 0 means never. */
+/** Each resource leaves by its `restart_limit`, which must be below the threshold. For both keys, 0 means never. */
 function failureKeys(meta: Meta): Table {
-  const hasThreshold = isOrdinary(meta.members) || meta.values("migration-threshold").length > 0
-  const threshold = hasThreshold ? thresholdOf(meta.members) : undefined
-  meta.judge("migration-threshold", () => ["changed", "`migration_threshold` of the whole service"])
+  const limited = meta.members.filter(
+    (member) => member.form === "single" || member.meta.has("migration-threshold"),
+  )
+  const threshold = limited.length === 0 ? undefined : Math.max(...limited.map(thresholdOf))
+  meta.judge("migration-threshold", (_, { form }) => [
+    "changed",
+    form === "single"
+      ? "`restart_limit`. Required resources share one count, and a node that has reached it remains a last resort"
+      : "a failed primary fails over at once, and its node remains a last resort",
+  ])
   const secondsOf = (value: string): number => Math.ceil((durationOf(value) || Number.MAX_VALUE) / 1_000)
   const timeouts = meta.values("failure-timeout").map(secondsOf)
   const timeout = timeouts.length === 0 ? undefined : Math.min(Math.max(...timeouts), bounds.placementSeconds)
   meta.judge("failure-timeout", (value) => [
-    secondsOf(value) === timeout ? "kept" : "changed",
+    secondsOf(value) === timeout && timeouts.length === meta.members.length
+      ? { kept: "failure-timeout" }
+      : "changed",
     "`failure_timeout_s` of the whole service",
   ])
   return { migration_threshold: threshold, failure_timeout_s: timeout }
 }
 
 /** Pacemaker restarts a failed resource in place until it reaches its threshold, by default for ever. */
-export function restartLimitOf({ operations }: Primitive, members: readonly Primitive[]): number | undefined {
-  const leaves = operations.some(
+export function restartLimitOf(member: Primitive): number | undefined {
+  const leaves = member.operations.some(
     ({ attributes }) =>
       attributes.name === "monitor" && /^(standby|fence)$/.test(attributes["on-fail"] ?? ""),
   )
-  return leaves || !isOrdinary(members) ? undefined : thresholdOf(members) - 1 || undefined
+  // Clones and replicated resources recover in their own ways.
+  return leaves || member.form !== "single" ? undefined : thresholdOf(member) - 1 || undefined
 }
 
-/** Neither a clone nor a service with replicas, which recover in their own ways. */
-function isOrdinary(members: readonly Primitive[]): boolean {
-  return members.every(({ form }) => form === "single")
-}
-
-function thresholdOf(members: readonly Primitive[]): number {
-  const thresholds = members.map(({ meta }) => scoreOf(meta.get("migration-threshold")?.value) || infinity)
-  return clamp(Math.min(...thresholds), 1, bounds.failures)
+function thresholdOf({ meta }: Primitive): number {
+  return clamp(scoreOf(meta.get("migration-threshold")?.value) || infinity, 1, bounds.failures)
 }

@@ -21,7 +21,8 @@ export interface Primitive extends Owner {
   readonly operations: readonly Element[]
   readonly group: Element | undefined
   readonly clone: Element | undefined
-  readonly form: "single" | "clone" | "promotable"
+  /** `Constraints` makes a clone `single` if it follows a resource that runs on one node. */
+  form: "single" | "clone" | "promotable"
 }
 
 export interface Resources {

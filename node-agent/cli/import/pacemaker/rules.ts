@@ -63,6 +63,11 @@ export function isSensor(primitive: Primitive): boolean {
   return primitive.form === "clone" && sensors.test(agentOf(primitive))
 }
 
+/** Fence devices, sensors and Pacemaker's own monitor become no part of a service. */
+export function isServiceResource(primitive: Primitive): boolean {
+  return primitive.standard !== "stonith" && !isSensor(primitive) && primitive.type !== "ClusterMon"
+}
+
 export function attributeOf({ type, parameters }: Primitive): string {
   const standard = type === "ethmonitor" ? `ethmonitor-${parameters.get("interface")?.value}` : "pingd"
   return parameters.get("name")?.value || standard

@@ -3,18 +3,20 @@
  * draft still passes `config check` with it.
  */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
-import { storageByName } from "../../../../protocol/configuration/storage.ts"
-import { kinds } from "../../../resources/kinds.ts"
-import { replicatedDisk } from "../../../resources/ocf/description.ts"
-import { type DraftService, Names, type Table } from "../draft.ts"
-import { agentOf, isOcfAgent, questionsOf, resourceKeys } from "./agents.ts"
+import { type DraftService, Names, type Table, withoutReview } from "../draft.ts"
+import { mainResource } from "../purpose.ts"
+import { isAddress, isOcfAgent, questionsOf, resourceKeys } from "./agents.ts"
 import type { Cib, Setting } from "./cib.ts"
 import type { Constraints, Location, Relation } from "./constraints.ts"
-import { connectedSets, inStartOrder } from "./grouping.ts"
+import { stoppedAmong, withoutStoppedParts } from "./dependence.ts"
+import { connectedSets } from "./grouping.ts"
+import { type Arrangement, arrange } from "./importance.ts"
 import { lossesOf } from "./losses.ts"
-import { placementOf, restartLimitOf, type SourceCluster } from "./placement.ts"
+import { type Placement, placementOf, restartLimitOf, type SourceCluster } from "./placement.ts"
+import { isGateEnough, storageQuestions } from "./proof.ts"
 import type { Primitive } from "./resources.ts"
 import { checkKeys } from "./rules.ts"
+import type { Element } from "./xml.ts"
 
 export interface Context extends SourceCluster {
   readonly constraints: Constraints
@@ -31,35 +33,42 @@ export interface Parts {
 }
 
 /** The primitives of one service. */
-interface Candidate {
+interface Candidate extends Arrangement {
   readonly name: string
-  readonly members: readonly Primitive[]
   /** Those in which a member is the dependent. */
-  readonly relations: Relation[]
+  readonly relations: readonly Relation[]
   readonly locations: Location[]
 }
 
 export function buildServices(context: Context, primitives: readonly Primitive[]): Parts {
-  const { ledger } = context.cib
+  const { relations: all } = context.constraints
+  const stopped = stoppedAmong(primitives, all)
+  const present = withoutStoppedParts(context.cib, primitives, all, stopped)
+  const sets = connectedSets(present, all)
+  const setOf = new Map(sets.flatMap((listed) => listed.map((member) => [member, listed] as const)))
+  const relationsOf = Map.groupBy(all, ({ dependent }) => setOf.get(dependent))
   const names = new Names()
-  const candidates = connectedSets(primitives, context.constraints.relations).map(
-    (members): Candidate => ({ name: names.take(nameOf(members)), members, relations: [], locations: [] }),
-  )
+  const candidates = sets.map((listed): Candidate => {
+    const relations = relationsOf.get(listed) ?? []
+    const arrangement = arrange(
+      context,
+      listed,
+      relations.filter(({ on }) => setOf.get(on) === listed),
+    )
+    return { name: names.take(nameOf(arrangement)), ...arrangement, relations, locations: [] }
+  })
   const homes = new Map(candidates.flatMap((each) => each.members.map((member) => [member, each] as const)))
-  for (const relation of context.constraints.relations)
-    homes.get(relation.dependent)?.relations.push(relation)
   for (const location of context.constraints.locations)
     for (const first of location.members.slice(0, 1)) homes.get(first)?.locations.push(location)
-  const builder = new Builder(context, homes)
+  const builder = new Builder(context, homes, stopped)
   for (const candidate of candidates) builder.admit(candidate)
   const services = candidates.flatMap((candidate) => {
     const service = builder.admitted.get(candidate)
     if (service === undefined) return []
     const apart = new Set<string>()
-    for (const { kind, element, on } of candidate.relations) {
+    for (const { kind, on } of candidate.relations) {
       const other = homes.get(on)
       if (kind !== "apart" || other === undefined) continue
-      ledger.note(element, "kept", `\`anti_affinity\` of ${candidate.name}`, [on])
       if (builder.admitted.has(other)) apart.add(other.name)
     }
     return { ...service, keys: { ...service.keys, anti_affinity: listOrNone(apart) } }
@@ -67,10 +76,11 @@ export function buildServices(context: Context, primitives: readonly Primitive[]
   return { services, checks: builder.checksOf(services) }
 }
 
-/** The first group, or else the last program, says best what the service is for. */
-function nameOf(members: readonly Primitive[]): string {
-  const program = members.findLast(({ type }) => !/^IP(addr2?|v6addr)$/.test(type))
-  return members.find(({ group }) => group)?.group?.attributes.id ?? (program ?? members[0])?.id ?? ""
+/** The name of a group says more than that of a resource, unless the group has only helpers. */
+function nameOf({ members, minors }: Arrangement): string {
+  const main = mainResource(members, ({ type }) => type)
+  const group = main?.group ?? members.find((member) => member.group && !minors.has(member))?.group
+  return group?.attributes.id ?? main?.id ?? ""
 }
 
 function listOrNone(names: Iterable<string>): readonly string[] | undefined {
@@ -82,13 +92,15 @@ class Builder {
   readonly admitted = new Map<Candidate, DraftService>()
   readonly #context: Context
   readonly #homes: ReadonlyMap<Primitive, Candidate>
+  readonly #stopped: ReadonlySet<Primitive>
   readonly #begun = new Set<Candidate>()
   readonly #checks = new Map<string, Table & { readonly name: string }>()
   readonly #checkNames = new Names()
 
-  constructor(context: Context, homes: ReadonlyMap<Primitive, Candidate>) {
+  constructor(context: Context, homes: ReadonlyMap<Primitive, Candidate>, stopped: ReadonlySet<Primitive>) {
     this.#context = context
     this.#homes = homes
+    this.#stopped = stopped
   }
 
   checksOf(services: readonly DraftService[]): readonly Table[] {
@@ -99,19 +111,12 @@ class Builder {
   admit(candidate: Candidate): void {
     if (this.#begun.has(candidate)) return
     this.#begun.add(candidate)
-    const { cib, defaultTimeout, whyInvalid } = this.#context
-    const { name, relations, locations } = candidate
-    const inner = relations.filter(({ on }) => this.#homes.get(on) === candidate)
-    const members = inStartOrder(cib, candidate.members, inner)
-    const names = new Names()
-    const resources = members.map((member) => {
-      const { kind, ...keys } = resourceKeys(cib, member, defaultTimeout)
-      return { kind, name: names.take(member.id), ...keys, restart_limit: restartLimitOf(member, members) }
-    })
-    const placement = placementOf(this.#context, members, locations)
-    const fencing = fencingKeys(this.#context, members, resources, placement.nodes)
-    const keys = {
-      ...fencing,
+    const { cib, whyInvalid } = this.#context
+    const { name, members, locations } = candidate
+    const resources = resourcesOf(this.#context, candidate)
+    const placement = placementOf(this.#context, candidate, locations, this.#stopped)
+    const keys: Table = {
+      ...fencingKeys(this.#context, members, resources, placement),
       ...placement.keys,
       ...this.#relationKeys(candidate),
       ...this.#checkKeys(candidate),
@@ -136,7 +141,8 @@ class Builder {
     this.admitted.set(candidate, service)
     const questions = members.flatMap((member, index) => questionsOf(member, resources[index] ?? {}))
     const losses = lossesOf(service, members, this.#context.properties)
-    for (const question of [...questions, ...placement.questions, ...losses])
+    const storage = storageQuestions(name, members, keys.proof)
+    for (const question of [...questions, ...storage, ...placement.questions, ...losses])
       cib.ledger.questions.add(question)
   }
 
@@ -144,14 +150,28 @@ class Builder {
     const { ledger } = this.#context.cib
     const { name, members, relations } = candidate
     const awaited = { after: new Set<string>(), only_with: new Set<string>() }
+    const awaiting: { kind: keyof typeof awaited; element: Element; other: string }[] = []
     for (const { kind, element, dependent, on } of relations) {
       const other = this.#homes.get(on)
-      if (kind === "together")
-        ledger.note(element, "changed", `one service, ${name}, which fails over as a whole`, members)
+      if (kind === "together" && dependent.form === "clone")
+        ledger.note(element, "changed", `one clone, ${name}`, members)
+      else if (kind === "together")
+        ledger.note(
+          element,
+          { kept: element.children.length > 0 ? "colocation-set" : "colocation" },
+          `one service, ${name}`,
+          members,
+        )
       else if (other === candidate && kind === "apart")
         ledger.refuse(element, "other constraints put these resources into one service", members)
       else if (other === candidate || other === undefined) continue
-      else if (kind === "apart") ledger.note(element, "kept", `\`anti_affinity\` of ${name}`, [dependent, on])
+      else if (kind === "apart")
+        ledger.note(
+          element,
+          "changed",
+          `\`anti_affinity\` of ${name}. If one node is left, the service that runs there stays; Pacemaker gave it to ${other.name}`,
+          [dependent, on],
+        )
       else if (kind === "preferably-after")
         ledger.note(element, "lost", "an order between services is mandatory")
       else if (dependent.form === "clone")
@@ -162,9 +182,21 @@ class Builder {
         else if (on.refusal === undefined)
           ledger.refuse(element, "the services would wait for each other", members)
         else dependent.refusal ??= on.refusal
-        const difference = kind === "after" ? `, without a restart when ${other.name} restarts` : ""
-        ledger.note(element, "changed", `\`${kind}\` of ${name}${difference}`, members)
+        awaiting.push({ kind, element, other: other.name })
       }
+    }
+    for (const { kind, element, other } of awaiting) {
+      const isNeeded = awaited.after.has(other) && awaited.only_with.has(other)
+      const difference =
+        kind === "after"
+          ? `keeps running when ${other} stops or restarts`
+          : `keeps running if ${other} runs nowhere`
+      ledger.note(
+        element,
+        "changed",
+        `\`${kind}\` of ${name}, which ${isNeeded ? `stops as a whole with ${other}` : difference}`,
+        members,
+      )
     }
     return { after: listOrNone(awaited.after), only_with: listOrNone(awaited.only_with) }
   }
@@ -197,27 +229,58 @@ class Builder {
   }
 }
 
+function resourcesOf({ cib, defaultTimeout }: Context, { members, minors }: Arrangement): readonly Table[] {
+  const taken = new Names()
+  const names = new Map(members.map((member) => [member, taken.take(member.id)]))
+  return members.map((member) => {
+    const { kind, ...keys } = resourceKeys(cib, member, defaultTimeout)
+    const { importance, needs = [] } = minors.get(member) ?? {}
+    return {
+      kind,
+      name: names.get(member),
+      ...keys,
+      restart_limit: restartLimitOf(member),
+      importance,
+      needs: listOrNone(needs.flatMap((needed) => names.get(needed) ?? [])),
+    }
+  })
+}
+
+const cloneDifferences = {
+  single: "one instance, because it follows a resource that runs on one node",
+  clone: "clone = true, which also runs without quorum",
+  promotable: "replicas = true; the cluster promotes a replica that is in sync, and ignores promotion scores",
+}
+
 function noteMembers(
-  cib: Cib,
+  { ledger }: Cib,
   name: string,
   members: readonly Primitive[],
   resources: readonly Table[],
 ): void {
   for (const [index, member] of members.entries()) {
-    const { element, group, clone, form } = member
-    cib.ledger.note(element, "kept", `kind = "${resources[index]?.kind}" in service ${name}`, [member])
-    if (group !== undefined) cib.ledger.note(group, "kept", `service ${name}`, [member])
-    const key = form === "clone" ? "clone" : "replicas"
-    if (clone !== undefined) cib.ledger.note(clone, "kept", `${key} = true in service ${name}`, [member])
+    const { element, group, clone, form, standard } = member
+    const { kind, importance } = resources[index] ?? {}
+    const text = `kind = "${kind}"${importance ? `, importance = "${importance}"` : ""} in service ${name}`
+    const program = isOcfAgent(member) ? "ocf" : "systemd"
+    if (form === "promotable" || /^(lsb|service)$/.test(standard))
+      ledger.note(element, "changed", withoutReview(text), [member])
+    else ledger.note(element, { kept: isAddress(member) ? "address" : program }, text, [member])
+    if (group !== undefined && form === "clone")
+      ledger.note(group, "changed", `clone ${name}, which keeps retrying a member that cannot start`, [
+        member,
+      ])
+    else if (group !== undefined) ledger.note(group, { kept: "group" }, `service ${name}`, [member])
+    if (clone !== undefined)
+      ledger.note(clone, "changed", withoutReview(`service ${name}: ${cloneDifferences[form]}`), [member])
   }
 }
 
-/** The gate is chosen only where it stops everything that the service does, or DRBD stops the writes. */
 function fencingKeys(
-  { cib, fenced }: Context,
+  { cib, fenced, whyInvalid }: Context,
   members: readonly Primitive[],
   resources: readonly Table[],
-  nodes: readonly string[],
+  { nodes, keys }: Placement,
 ): Table {
   const [first, ...others] = members
   if (first === undefined || first.form === "clone") return {}
@@ -228,24 +291,13 @@ function fencingKeys(
       members,
     )
   const replicas = first.form === "promotable" ? true : undefined
-  const isOnDrbd = replicas && agentOf(first) === replicatedDisk
-  const reason =
-    "its storage may not be on the DRBD device, and a service with DRBD can fence no other storage"
-  if (isOnDrbd)
-    for (const other of others.filter(mayUseOtherStorage)) cib.ledger.refuse(other.element, reason, members)
-  const gated = Object.entries(kinds).flatMap(([name, { endsWith }]) => (endsWith === "gate" ? name : []))
-  if (isOnDrbd || resources.every(({ kind }) => gated.includes(String(kind))))
-    return { replicas, proof: "gate" }
+  if (isGateEnough(members, resources)) {
+    const gated = { replicas, proof: "gate" }
+    const service = { name: "gated", keys: { ...keys, ...gated }, resources: withinLimit(resources) }
+    // Beside DRBD there may be no virtual IP, or a guest or a DHCP server that the gate does not block.
+    if (!replicas || whyInvalid({ services: [service], checks: [] }) === undefined) return gated
+  }
   return { replicas, proof: nodes.every((node) => fenced.has(node)) ? "operator" : "watchdog" }
-}
-
-function mayUseOtherStorage(primitive: Primitive): boolean {
-  const { type, parameters } = primitive
-  if (!isOcfAgent(primitive)) return storageByName(type) === "exclusive-disk"
-  if (type !== "Filesystem")
-    return type === "iscsi" || (type !== "VirtualDomain" && storageByName(type) === "exclusive-disk")
-  const isBind = parameters.get("options")?.value.split(",").includes("bind")
-  return !isBind && !parameters.get("device")?.value.startsWith("/dev/drbd")
 }
 
 /** If there are too many resources, neighbouring virtual IPs of one interface become one resource. */

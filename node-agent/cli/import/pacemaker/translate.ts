@@ -9,9 +9,10 @@ import { Cib } from "./cib.ts"
 import { Constraints } from "./constraints.ts"
 import { readMembership } from "./corosync.ts"
 import { readFencing } from "./fencing.ts"
+import type { KeptKind } from "./kept.ts"
 import { noteNodes, noteOtherSections, readProperties } from "./options.ts"
 import { readResources } from "./resources.ts"
-import { isSensor } from "./rules.ts"
+import { isSensor, isServiceResource } from "./rules.ts"
 import { buildServices } from "./services.ts"
 import { childrenOf } from "./xml.ts"
 
@@ -20,7 +21,11 @@ export interface Input {
   readonly text: string
 }
 
-export function translatePacemaker(corosync: Input, cibInput: Input, links: GivenLinks): Imported {
+export interface Translation extends Imported {
+  readonly kept: ReadonlySet<KeptKind>
+}
+
+export function translatePacemaker(corosync: Input, cibInput: Input, links: GivenLinks): Translation {
   const cib = new Cib(cibInput.file, cibInput.text)
   const { ledger, ...membership } = readMembership(corosync.file, corosync.text, cib, links)
   const { nodes } = membership
@@ -46,6 +51,8 @@ export function translatePacemaker(corosync: Input, cibInput: Input, links: Give
   const { fences, fenced } = readFencing(surroundings, devices, (fences) => whyInvalid({ fences }))
   for (const sensor of primitives.filter(isSensor))
     cib.ledger.otherwiseLost(sensor.element, notNeeded("no rule that was imported uses it"))
+  for (const { element } of primitives.filter(({ type }) => type === "ClusterMon"))
+    cib.ledger.note(element, "lost", "it reports on Pacemaker; see `quorumbeat alerts --help`")
   const defaults = cib.settings(childrenOf(cib.configuration, "op_defaults"), "meta_attributes", [])
   const defaultTimeout = defaults.get("timeout") ?? properties.get("default-action-timeout")
   if (defaultTimeout !== undefined)
@@ -53,12 +60,13 @@ export function translatePacemaker(corosync: Input, cibInput: Input, links: Give
   const constraints = new Constraints(cib, resources, nodes)
   const parts = buildServices(
     { ...surroundings, constraints, defaultTimeout, fenced, whyInvalid },
-    primitives.filter((primitive) => primitive.standard !== "stonith" && !isSensor(primitive)),
+    primitives.filter(isServiceResource),
   )
   const entries = [...ledger, ...cib.ledger.entries(cib.file, cib.configuration)]
   return {
     draft: { ...empty, ...parts, fences, questions: [...cib.ledger.questions, ...reviewsOf(entries)] },
     ledger: entries,
+    kept: cib.ledger.kept,
   }
 }
 
