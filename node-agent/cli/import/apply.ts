@@ -2,6 +2,7 @@
 
 import { isSameData } from "../../../protocol/canonical.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import { shellWord } from "../../../protocol/printable.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { otherManagers } from "../../host/kernel/other-managers.ts"
@@ -30,7 +31,7 @@ export const applyDraft = action({
   about: `Without --yes, checks that every node can run the services of DRAFT, and changes nothing. Do this while the old cluster
 still runs. Required health checks need --run-checks, which adds them to the cluster until they have a result.
 With --yes, runs these checks too, adds the services, checks and fence devices, and waits until the services run. Stop the old cluster on
-all nodes first: the command refuses while a node runs VRRP or Pacemaker, or has one of the virtual IPs.
+all nodes first: the command refuses while a node runs VRRP, Pacemaker or Heartbeat, or has one of the virtual IPs.
 Repeating it changes nothing.`,
   words: ["DRAFT"],
   options: {
@@ -169,6 +170,13 @@ function withDraft(text: string, active: ClusterConfig, draft: TomlEditor): stri
     if (value !== undefined && !isSameData(file.get(path), value)) file = file.set(path, value)
   }
   for (const name of namesOf("node")) for (const key of ["votes", "watchdog"]) copy("node", name, key)
+  // Serial lines are added only now, because Heartbeat has used them until the cut-over.
+  if (active.nodes.every(({ spares = [] }) => spares.length === 0))
+    for (const name of namesOf("node")) {
+      const path = [...pathOf(file, "node", name), "links"]
+      const spares = [draft.get([...pathOf(draft, "node", name), "links"])].flat().filter(isSpareText)
+      if (spares.length > 0) file = file.set(path, [file.get(path), spares].flat())
+    }
   if (active.witness === undefined && namesOf("node").length === active.nodes.length)
     for (const name of namesOf("site").filter((each) => file.find("site", each) !== undefined)) {
       copy("site", name, "tie_breaker")

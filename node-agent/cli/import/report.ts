@@ -43,6 +43,8 @@ export const importOptions = {
 export interface Source {
   /** The shell command that ends the old product's control on one node, permanently. */
   readonly stop: string
+  /** The name of its page in docs/how-to/migrate, if it has one of its own. */
+  readonly page?: string
   read(links: GivenLinks): Imported | Promise<Imported>
 }
 
@@ -176,7 +178,7 @@ function nextSteps(
       ...commands.map((command) => ["", here, oneLine(command)]),
       ["", `on ${first?.name}, to check all nodes:`, `quorumbeat import apply ${file}${trial}`],
     ]),
-    "Then cut over (docs/how-to/migrate/keepalived-pacemaker.md has the way back):",
+    `Then cut over (docs/how-to/migrate/${page}.md has the way back):`,
     ...aligned([
       ["", "on each node, the active one last:", stop],
       ["", here, `quorumbeat import apply ${file} --yes`],

@@ -8,12 +8,14 @@ import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result
 /** A raw socket shows its protocol as its port: 112 is VRRP, and 51 the AH that may wrap it. */
 const vrrpSocket = /^ *\d+: [0-9A-F]+:00(70|33) /m
 const pacemakerSocket = /[@/](pacemakerd|crmd)@*$/m
+const heartbeatSocket = /\/heartbeat\/register$/m
 
 export function otherManagers(): Result<readonly string[], string> {
   try {
     return ok([
       ...(vrrpSocket.test(sockets("raw") + sockets("raw6")) ? ["keepalived (VRRP)"] : []),
       ...(pacemakerSocket.test(sockets("unix")) ? ["Pacemaker"] : []),
+      ...(heartbeatSocket.test(sockets("unix")) ? ["Heartbeat"] : []),
     ])
   } catch (cause) {
     return err(`its sockets cannot be read: ${reasonOf(cause)}`)

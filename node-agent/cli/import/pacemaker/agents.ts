@@ -91,7 +91,7 @@ function whyRefused(primitive: Primitive): string | undefined {
   return replicates ? undefined : `only DRBD, Redis and PostgreSQL can be promoted, and this is ${agent}`
 }
 
-function unitOf(type: string): string {
+export function unitOf(type: string): string {
   return /\.(service|target|mount|socket|timer|path|swap|automount)$/.test(type) ? type : `${type}.service`
 }
 
@@ -134,7 +134,7 @@ function addressKeys(cib: Cib, primitive: Primitive): Table {
 }
 
 /** Reads `24` and `255.255.255.0`. */
-function prefixOf(mask: string): number | undefined {
+export function prefixOf(mask: string): number | undefined {
   if (/^\d{1,3}$/.test(mask)) return Number(mask)
   if (!/^\d{1,3}(\.\d{1,3}){3}$/.test(mask)) return undefined
   const bits = mask.replaceAll(/\d+\.?/g, (byte) => Number.parseInt(byte, 10).toString(2).padStart(8, "0"))

@@ -38,7 +38,7 @@ function hasDrbd([first]: readonly Primitive[]): boolean {
 }
 
 /** A volume group may be called `drbdpool`, so the beginning of a path proves nothing. */
-const drbdDevice = /^\/dev\/drbd(\d+|_[\w-]+|\/by-(res|disk)(\/\w[\w.:-]*)+)$/
+export const drbdDevice = /^\/dev\/drbd(\d+|_[\w-]+|\/by-(res|disk)(\/\w[\w.:-]*)+)$/
 
 function mayUseOtherStorage(primitive: Primitive): boolean {
   const { type, parameters } = primitive

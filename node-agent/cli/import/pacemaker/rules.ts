@@ -4,6 +4,7 @@
  */
 import { deviceName } from "../../../../protocol/configuration/values.ts"
 import { type Table, withoutReview } from "../draft.ts"
+import { isPingTarget, pingKeys } from "../ping.ts"
 import { agentOf } from "./agents.ts"
 import type { Cib } from "./cib.ts"
 import { operationOf } from "./operations.ts"
@@ -133,20 +134,16 @@ export function checkKeys(cib: Cib, { sensor, needsAll }: CheckUse): Table {
     return { run, interval_ms: interval, fall: 1, rise: 1 }
   }
   const hosts = wordsOf(take("host_list"))
-  if (!hosts.every((host) => /^[\w:][\w.:%-]{0,254}$/.test(host))) refuse("expected hosts in host_list")
+  if (!hosts.every(isPingTarget)) refuse("expected hosts in host_list")
   const options = wordsOf(take("options"))
   if (options.length > 8 || !options.every((word) => /^[\w.:-]{1,64}$/.test(word)))
     refuse("expected at most 8 plain words in options")
   const wait = Math.max(Number(take("attempts")) || 3, (durationOf(take("timeout")) ?? 0) / 1_000)
   const seconds = clamp(Math.ceil(wait), 1, 60)
-  const ping = ["/bin/ping", "-n", "-q", "-c", "1", "-w", String(seconds), ...options]
-  const [step, end] = needsAll ? ["|| exit 1", "exit 0"] : ["&& exit 0", "exit 1"]
-  const loop = `for host; do ${ping.join(" ")} "$host" ${step}; done; ${end}`
   const dampen = durationOf(take("dampen")) ?? 5_000
   return {
-    run: hosts.length === 1 ? [...ping, ...hosts] : ["/bin/sh", "-c", loop, "ping", ...hosts],
+    ...pingKeys({ hosts, seconds, options, needsAll }),
     interval_ms: interval,
-    timeout_ms: (hosts.length * seconds + 1) * 1_000,
     fall: clamp(1 + Math.ceil(dampen / interval), 1, 1_000),
     rise: 1,
   }

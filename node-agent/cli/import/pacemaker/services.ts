@@ -301,7 +301,7 @@ function fencingKeys(
 }
 
 /** If there are too many resources, neighbouring virtual IPs of one interface become one resource. */
-function withinLimit(resources: readonly Table[]): readonly Table[] {
+export function withinLimit(resources: readonly Table[]): readonly Table[] {
   if (resources.length <= bounds.resources) return resources
   const merged: Table[] = []
   for (const resource of resources) {

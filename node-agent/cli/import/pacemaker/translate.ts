@@ -70,7 +70,7 @@ export function translatePacemaker(corosync: Input, cibInput: Input, links: Give
   }
 }
 
-function errorOf(text: string): string | undefined {
+export function errorOf(text: string): string | undefined {
   const read = readConfigText(text, sha256Hex)
   if (read.kind === "ok") return hazardRefusals(undefined, read.value, kinds)[0]
   return read.error.map(({ key, message }) => `${key.replace(/^\w+\[\d+\]\./, "")}: ${message}`)[0]

@@ -1,0 +1,196 @@
+/**
+ * Makes a service of each resource group. A group enters the draft only whole, and only if the draft still
+ * passes `config check` with it.
+ */
+import { basename } from "node:path"
+import { storageByName } from "../../../../protocol/configuration/storage.ts"
+import {
+  type Draft,
+  type DraftService,
+  type LedgerEntry,
+  Names,
+  type Remark,
+  remarkOf,
+  type Table,
+  withoutReview,
+} from "../draft.ts"
+import { draftText } from "../draft-text.ts"
+import { drbdDevice } from "../pacemaker/proof.ts"
+import { withinLimit } from "../pacemaker/services.ts"
+import { errorOf } from "../pacemaker/translate.ts"
+import { mainResource } from "../purpose.ts"
+import { type Group, isAddress, type Member } from "./haresources.ts"
+import { type Host, hostNamed } from "./nodes.ts"
+import { isDrbd, type Scripts, scriptName, translated } from "./resources.ts"
+
+export interface Surroundings {
+  /** Without services. */
+  readonly draft: Draft
+  readonly hosts: readonly Host[]
+  readonly scripts: Scripts
+  /** Keys of each service. */
+  readonly placement: Table
+  /** Whether a device or an operator confirms the loss of each node. */
+  readonly isFenced: boolean
+}
+
+/** The earlier groups. A refused one has no service. */
+type Earlier = ReadonlyMap<Group, DraftService | undefined>
+
+export function servicesOf(
+  groups: readonly Group[],
+  surroundings: Surroundings,
+): { readonly services: readonly DraftService[]; readonly ledger: readonly LedgerEntry[] } {
+  const { draft, hosts, scripts, placement, isFenced } = surroundings
+  const names = new Names()
+  const earlier = new Map<Group, DraftService | undefined>()
+  const services: DraftService[] = []
+  const ledger: LedgerEntry[] = []
+  for (const group of groups) {
+    const { file, line, members } = group
+    const preferred = hostNamed(hosts, group.node)
+    if (preferred === undefined || members.length === 0) {
+      const reason = "expected a node of ha.cf and its resources; a line is continued by a \\ at its end"
+      for (const number of new Set([line, ...members.map((member) => member.line)]))
+        ledger.push({ verdict: "refused", file, line: number, setting: `line ${number}`, reason })
+      continue
+    }
+    const name = names.take(purposeOf(members))
+    const parts = members.map((member) => ({ ...member, ...translated(member, scripts) }))
+    const resourceNames = new Names()
+    const resources = parts
+      .toSorted((a, b) => Number(isDrbd(b.script)) - Number(isDrbd(a.script)))
+      .map((part) => ({ kind: part.keys.kind, name: resourceNames.take(nameOf(part)), ...part.keys }))
+    const ties = tiesOf(group, earlier)
+    const nodes = [...new Set([preferred, ...hosts])].map((host) => host.name)
+    const keys = { nodes, ...fencingKeys(members, isFenced), ...placement, ...ties.keys }
+    const service = { name, keys, resources: withinLimit(resources) }
+    const refusal = parts.some(({ remark }) => remark.verdict === "refused")
+      ? "one of its resources is refused"
+      : (whyUnsafe(members) ?? errorOf(draftText({ ...draft, services: [...services, service] })))
+    earlier.set(group, refusal === undefined ? service : undefined)
+    if (refusal === undefined) services.push(service)
+    const accepted = [
+      remarkOf("kept", `service ${name}, which prefers ${preferred.name}`),
+      failedStart,
+      ...ties.remarks,
+      ...storageRemarks(members),
+    ]
+    for (const remark of refusal === undefined ? accepted : [remarkOf("refused", refusal)])
+      ledger.push({ ...remark, file, line, setting: `group ${name}` })
+    for (const part of parts) {
+      const isOmitted = refusal !== undefined && part.remark.verdict !== "refused"
+      const remark = isOmitted ? remarkOf("lost", withoutReview(`${name} is not in the draft`)) : part.remark
+      ledger.push({ ...remark, file, line: part.line, setting: `group ${name}: ${labelOf(part)}` })
+    }
+  }
+  return { services, ledger }
+}
+
+const failedStart = remarkOf(
+  "changed",
+  "after a failed start, the cluster tries the other node and keeps retrying; Heartbeat left a group stopped that failed on its preferred node",
+)
+
+function labelOf({ script }: Member): string {
+  return scriptName.test(script) ? script : "resource"
+}
+
+function purposeOf(members: readonly Member[]): string {
+  // A mount point says more than the name of the disk below it.
+  const mounts = members.filter(({ script }) => script === "Filesystem")
+  const others = members.filter(({ script }) => !/^(killnfsd|LVSSyncDaemonSwap|datadisk)$/.test(script))
+  const main = mainResource([...mounts, ...others], ({ script }) => script) ?? members[0]
+  return main === undefined ? "" : nameOf(main)
+}
+
+function nameOf(member: Member): string {
+  const {
+    script,
+    values: [first = "", second = ""],
+  } = member
+  if (isAddress(script)) return `ip-${/^[\da-f.:]*/i.exec(first)?.[0]}`
+  if (script === "Filesystem" && second.startsWith("/")) return basename(second)
+  return isDrbd(script) && scriptName.test(first) ? `drbd-${first}` : labelOf(member).replace(/\.sh$/, "")
+}
+
+/** Anything that keeps acting on a lost node, although the gate blocks its addresses. */
+function isProgram({ script }: Member): boolean {
+  return !isAddress(script) && !/^(MailTo|Delay|SendArp|IPsrcaddr)$/.test(script)
+}
+
+function isDisk({ script }: Member): boolean {
+  if (script === "drbdlinks") return false
+  return (
+    isDrbd(script) || /^(ICP|LinuxSCSI|ServeRAID)$/.test(script) || storageByName(script) === "exclusive-disk"
+  )
+}
+
+function hasAddress(members: readonly Member[]): boolean {
+  return members.some(({ script }) => isAddress(script))
+}
+
+function fencingKeys(members: readonly Member[], isFenced: boolean): Table {
+  const replicas = members.some(({ script }) => isDrbd(script)) || undefined
+  const isGated =
+    hasAddress(members) && (replicas ? !members.some(mayUseOtherStorage) : !members.some(isProgram))
+  if (isGated) return { replicas, proof: "gate" }
+  return { replicas, proof: isFenced ? "operator" : "watchdog" }
+}
+
+function mayUseOtherStorage(member: Member): boolean {
+  const {
+    script,
+    values: [device = "", , , options = ""],
+  } = member
+  if (script !== "Filesystem") return isDisk(member) && !isDrbd(script)
+  return !drbdDevice.test(device) && !options.split(",").includes("bind")
+}
+
+function storageRemarks(members: readonly Member[]): readonly Remark[] {
+  if (!members.some(({ script }) => isDrbd(script)) || !hasAddress(members)) return []
+  const reason = members.some(mayUseOtherStorage)
+    ? 'fenced like a service on a shared disk, because haresources does not show that its storage is on DRBD. If `lsblk --inverse` on the primary shows all of it on this DRBD device, proof = "gate" is enough and fails over faster'
+    : "its programs are fenced only by DRBD and the gate, so they must not write anywhere else"
+  return [remarkOf("changed", reason)]
+}
+
+function whyUnsafe(members: readonly Member[]): string | undefined {
+  if (members.filter(({ script }) => isDrbd(script)).length < 2) return undefined
+  return "a service has one DRBD resource; give each a line of its own, with its file system, before the line of the programs"
+}
+
+/**
+ * Heartbeat moves all groups of a node together, and starts them in order. Some files rely on that, and have
+ * the disk, the address and the program on different lines. Only groups that are complete in themselves may part.
+ */
+function tiesOf(
+  group: Group,
+  earlier: Earlier,
+): { readonly keys: Table; readonly remarks: readonly Remark[] } {
+  const isComplete = ({ members }: Group): boolean => hasAddress(members) && members.some(isProgram)
+  const hasDisk = ({ members }: Group): boolean => members.some(isDisk)
+  const namesOf = (groups: readonly Group[]): readonly string[] =>
+    groups.flatMap((other) => earlier.get(other)?.name ?? [])
+  const siblings = [...earlier.keys()].filter(({ node }) => node.toLowerCase() === group.node.toLowerCase())
+  const first = siblings.find((other) => earlier.get(other) !== undefined)
+  const needed = siblings.filter(
+    (other) => (other === first || hasDisk(other)) && !(isComplete(group) && isComplete(other)),
+  )
+  const followed = namesOf(needed)
+  const hasProgram = group.members.some(isProgram)
+  const lacksDisk = hasProgram && followed.length < needed.length
+  const reasons = [
+    lacksDisk && 'mode = "manual", because it may need the disk of a refused line',
+    followed.length > 0 &&
+      `runs only with ${followed.join(", ")}, because Heartbeat kept a node's lines together; if it is independent, delete \`only_with\` and \`after\``,
+    followed.length === 0 &&
+      first !== undefined &&
+      "fails over on its own, but Heartbeat kept a node's lines together; if it needs another one, add `only_with` and `after`",
+  ]
+  const list = followed.length === 0 ? undefined : followed
+  return {
+    keys: { mode: lacksDisk ? "manual" : undefined, only_with: list, after: hasProgram ? list : undefined },
+    remarks: reasons.flatMap((reason) => (reason ? remarkOf("changed", reason) : [])),
+  }
+}
