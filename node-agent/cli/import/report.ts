@@ -58,7 +58,7 @@ export async function runImport(source: Source, values: Values<typeof importOpti
   const config = checked(text, ledger)
   write(values.output, text, values.force)
   const isRefused = ledger.some(({ verdict }) => verdict === "refused")
-  const steps = nextSteps(config, draft, values.output, { stop, commands })
+  const steps = nextSteps(config, draft, values.output, { ...source, stop, commands })
   noteFields({ draft: values.output, cluster: config.name, ledger, questions: draft.questions })
   const counts = verdicts.map((each) => `${ledger.filter(({ verdict }) => verdict === each).length} ${each}`)
   const services = draft.services.map(({ name }) => name).join(", ") || "none"
@@ -157,7 +157,7 @@ function nextSteps(
   config: ClusterConfig,
   draft: Draft,
   output: string,
-  { stop, commands }: { readonly stop: string; readonly commands: readonly string[] },
+  { stop, page = "keepalived-pacemaker", commands }: Source & { readonly commands: readonly string[] },
 ): readonly string[] {
   if (draft.services.length === 0) return ["The draft has no service, so keep the old cluster running."]
   const [first, ...others] = config.nodes
