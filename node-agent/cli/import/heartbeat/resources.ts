@@ -26,7 +26,7 @@ export function translated(member: Member, scripts: Scripts): Translation {
   if (looksSecret("", values.join(" ")))
     return refused("an argument seems to be a password; move it into a file that only root can read")
   if (isDrbd(script)) return diskOf(member)
-  if (/^drbd(upper)?$/.test(script))
+  if (script === "drbdupper" || (script === "drbd" && !scripts?.has(script)))
     return refused("DRBD is imported only from drbddisk, and without stacking")
   const target = scripts?.get(script) ?? ""
   if (basename(dirname(target)) === "init.d" && values.length === 0) return unitFor(basename(target), scripts)

@@ -110,7 +110,7 @@ const pauseWithSerialMin = 1_000
 /** In ms. The last is enough for 9600 baud. */
 const serialAllowances = [0, 500, 1_000, 1_500, 2_000]
 
-/** A slow serial line needs the leases of a longer pause (SPEC T18), but no slower failure detection. */
+/** A slow serial line needs a longer lease (SPEC T18), and votes last several leases (T10, T11). */
 function withTolerance(draft: Draft, haCf: HaCf, deadtime: number): Draft {
   const hasSerial = draft.nodes.some(({ links }) => links.some(isSpareText))
   const pause = hasSerial ? Math.max(deadtime, pauseWithSerialMin) : deadtime
@@ -122,10 +122,15 @@ function withTolerance(draft: Draft, haCf: HaCf, deadtime: number): Draft {
   haCf.questions.push(
     "the default profile needs 115200 baud on a serial line. If you choose it, change the speed in `links` too.",
   )
-  const { misses = 0, retransmit_ms = 0 } = timings ?? {}
+  const { lease_ms = 0, voice_ttl_ms = 0, mandate_ttl_ms = 0 } = timings ?? {}
   const longer = serialAllowances.map((more) => ({
     ...plain,
-    timings: { ...toleranceFor(pause + more).timings, misses, retransmit_ms },
+    timings: {
+      ...timings,
+      lease_ms: lease_ms + more,
+      voice_ttl_ms: voice_ttl_ms + 4 * more,
+      mandate_ttl_ms: mandate_ttl_ms + 4 * more,
+    },
   }))
   return longer.find((candidate) => errorOf(draftText(candidate)) === undefined) ?? plain
 }
