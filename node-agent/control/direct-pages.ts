@@ -59,7 +59,9 @@ import type { TestAttempt } from "./receivers/requests.ts"
 export interface DirectPagesOptions {
   readonly config: ClusterConfig
   /** Alert rules with receivers and their secrets. Only its owner may read the file. */
-  readonly file: string
+  readonly file?: string
+  /** The witness cannot reach these receivers, so the nodes page them as if there were none. */
+  readonly isForRelays?: boolean
   /** Without it, open pages are forgotten at a restart. */
   readonly stateDirectory?: string
   readonly log: Log
@@ -105,7 +107,8 @@ export class DirectPages {
     this.#options = options
     this.#config = options.config
     const { stateDirectory, config } = options
-    this.#stored = stateDirectory === undefined ? undefined : new PagesFile(stateDirectory, config.name)
+    const name = options.isForRelays ? "relay-pages.json" : undefined
+    this.#stored = stateDirectory === undefined ? undefined : new PagesFile(stateDirectory, config.name, name)
     this.#pager = this.#stored?.restore() ?? idlePager
     this.#readFile()
   }
@@ -121,12 +124,21 @@ export class DirectPages {
   see(status: NodeStatus, problems?: DirectProblems): void {
     this.#readFile()
     if (this.#file === undefined) return
-    this.#observation = observationOf(status, this.#config, problems)
+    const observation = observationOf(status, this.#config, problems)
+    this.#observation = this.#options.isForRelays ? { ...observation, witness: "none" } : observation
     this.#update()
   }
 
   get shared(): readonly SharedPage[] {
     return this.#pager.pages
+  }
+
+  /** Whether it has this page, or its receiver. */
+  knows({ id, destination }: SharedPage): boolean {
+    return (
+      [...this.#destinations.values()].includes(destination) ||
+      this.#pager.pages.some((page) => page.id === id)
+    )
   }
 
   /** Takes the pages of another member. */
@@ -143,12 +155,18 @@ export class DirectPages {
   }
 
   get canPage(): boolean {
-    return (this.#file?.receivers.length ?? 0) > this.failing.length
+    const { receivers = [] } = this.#file ?? {}
+    return receivers.length > this.#deliveries.failingOf(receivers).length
   }
 
   /** Whether the nodes page, and not the witness. */
   get isPaging(): boolean {
     return this.#pager.mode === "paging"
+  }
+
+  /** Tests each receiver that the name may mean. */
+  testNamed(name: string, node: string): readonly Promise<readonly TestAttempt[]>[] {
+    return this.rules.named(name).map((receiver) => this.test(receiver, node))
   }
 
   /** Sends a test alert and its resolution, whether or not the witness is reachable. */

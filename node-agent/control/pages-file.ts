@@ -11,8 +11,8 @@ export class PagesFile {
   #stored: string
   #isWriting = false
 
-  constructor(stateDirectory: string, cluster: string) {
-    this.#path = join(stateDirectory, "pages.json")
+  constructor(stateDirectory: string, cluster: string, name = "pages.json") {
+    this.#path = join(stateDirectory, name)
     this.#cluster = cluster
     this.#stored = readOptional(this.#path) ?? storedPages(idlePager, cluster)
   }

@@ -15,7 +15,7 @@ export type {
   RequestContext,
 } from "../../worker/portable/alerts/notification.ts"
 export { classify, requestFor, skipReasonOf } from "../../worker/portable/alerts/receivers/receiver.ts"
-export type { MailServer } from "../../worker/portable/alerts/target.ts"
+export { isRelay, type MailServer } from "../../worker/portable/alerts/target.ts"
 export type { AlertRules, Receiver }
 
 /** Alert rules as the witness accepts them, in a file on this node. */

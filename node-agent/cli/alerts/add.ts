@@ -11,10 +11,11 @@ import { printable, withOneLineTexts } from "../../../protocol/printable.ts"
 import { CommandFailure, exitStatus, failure, succeeded, usageFailure, warn } from "../../host/output.ts"
 import { answers, checkAnswer } from "../../host/witness/answers.ts"
 import { type ApiCall, askWitness, refusalOf, type WitnessAccess } from "../../host/witness/api.ts"
+import { isRelay } from "../../paging/page.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { readSecretInput } from "../input.ts"
-import { findSenders, type Nodes, type NodeTest, senderOptions } from "./nodes.ts"
+import { findRelaySenders, findSenders, type Nodes, type NodeTest, senderOptions } from "./nodes.ts"
 import * as screen from "./screen.ts"
 import { nodeTestLines } from "./test.ts"
 
@@ -63,9 +64,11 @@ export const add = action({
   async run({ words: [kind, target, ...more], values, show }) {
     const read = Object.hasOwn(readers, kind) ? readers[kind] : undefined
     if (read === undefined) throw usageFailure(`KIND: expected one of ${kinds}`)
-    const { witness, nodes } = await findSenders(values)
     const text = target === "-" ? readFileSync(0, "utf8").trim() : target
-    const value = { ...read(text), ...Object.fromEntries(more.map(readSetting)), kind, name: values.name }
+    const settings = { ...read(text), ...Object.fromEntries(more.map(readSetting)), kind }
+    const { witness, nodes } = await (isRelay(settings) ? findRelaySenders : findSenders)(values)
+    // The witness does not know a relay, and would give its usual name to the next mail receiver.
+    const value = { ...settings, name: values.name ?? (isRelay(settings) ? "mail-relay" : undefined) }
     const atWitness = witness && (await addAtWitness(witness, value))
     if (nodes?.kind === "error")
       warn(

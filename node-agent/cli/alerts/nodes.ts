@@ -46,6 +46,14 @@ export async function findSenders(values: Values<typeof senderOptions>): Promise
   return { witness, nodes: isCorosync ? undefined : await findNodes(witness.cluster, values) }
 }
 
+/** Only the nodes send to a mail relay. */
+export async function findRelaySenders(values: Values<typeof senderOptions>): Promise<Senders> {
+  const cluster = values.cluster ?? clusterHere(values.config)?.name
+  const nodes = cluster === undefined ? err("this machine is not a node") : await findNodes(cluster, values)
+  if (nodes.kind === "ok") return { witness: undefined, nodes }
+  throw failure(`only nodes send to smtp+plain, so this needs the agent of a node: ${nodes.error}`)
+}
+
 export async function findNodes(
   cluster: string,
   values: Values<typeof agentOption & typeof configOption>,
@@ -150,7 +158,8 @@ export class Nodes {
 
   /** Applied rules replace the receivers of `alerts add`, so the nodes must not keep the old ones. */
   async follow(rules: string): Promise<void> {
-    const { added } = await this.list()
+    const { added: all, relays = [] } = await this.list()
+    const added = all.filter((name) => !relays.includes(name))
     if (added.length === 0) return
     const { receivers } = succeeded(readAlertFile(rules))
     for (const name of added) {

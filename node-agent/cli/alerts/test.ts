@@ -16,8 +16,9 @@ export const test = action({
   async run({ words: [name], values, show }) {
     const { witness, nodes } = await findSenders(values)
     const path = `/alerts/receivers/${encodeURIComponent(name)}/test`
+    const isRelay = nodes?.kind === "ok" && (await nodes.value.list()).relays?.includes(name)
     const [answer, tests] = await Promise.all([
-      witness && callWitness(witness, { method: "POST", path }),
+      isRelay ? undefined : witness && callWitness(witness, { method: "POST", path }),
       nodes?.kind === "ok" ? nodes.value.test(name) : [],
     ])
     if (answer?.kind !== "ok" && tests.every(({ attempts }) => attempts.length === 0))

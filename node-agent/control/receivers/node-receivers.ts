@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { NodeId } from "../../../protocol/units.ts"
-import { addReceiver, noRules } from "../../paging/page.ts"
+import { addReceiver, isRelay, noRules } from "../../paging/page.ts"
 import type { FileFault, StatusAnswer } from "../../status/report/answer.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
 import type { DirectPages } from "../direct-pages.ts"
@@ -101,6 +101,7 @@ export class NodeReceivers {
     return {
       digest,
       added: receivers.map(({ name }) => name),
+      relays: receivers.filter(isRelay).map(({ name }) => name),
       written: this.#pages.rules.writtenNames,
       can_page: this.#pages.canPage,
     }
@@ -128,7 +129,7 @@ export class NodeReceivers {
 
   async #test(name: string, id: string): Promise<TestAnswer> {
     if (!this.#tests.has(id)) {
-      const tests = this.#pages.rules.named(name).map((receiver) => this.#pages.test(receiver, this.#node))
+      const tests = this.#pages.testNamed(name, this.#node)
       this.#tests.set(
         id,
         Promise.all(tests).then((attempts) => attempts.flat()),

@@ -19,7 +19,7 @@ import type { Log } from "../log-writer.ts"
 export interface NodeRulesOptions {
   readonly config: ClusterConfig
   /** Alert rules with receivers and their secrets. Only its owner may read the file. */
-  readonly file: string
+  readonly file?: string
   /** The receivers of `alerts add`, as the same array until they change. */
   readonly added?: () => readonly Receiver[]
   readonly log: Log
@@ -60,7 +60,7 @@ export class NodeRules {
   }
 
   get file(): string {
-    return this.#options.file
+    return this.#options.file ?? ""
   }
 
   /** What is wrong with the file. It begins with the path. */
@@ -104,6 +104,7 @@ export class NodeRules {
 
   #readFile(): void {
     const { file, log, unusable } = this.#options
+    if (file === undefined) return
     const version = versionOf(file)
     if (version === this.#versionSeen) return
     this.#versionSeen = version

@@ -39,6 +39,8 @@ export interface ListAnswer {
   readonly digest: string
   /** Names from `alerts add`. */
   readonly added: readonly string[]
+  /** Those of them that the witness does not have, because they are mail relays. */
+  readonly relays?: readonly string[]
   /** Names from the node's own rules file. */
   readonly written: readonly string[]
   /** It has a receiver whose last notification did not fail. */

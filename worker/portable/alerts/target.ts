@@ -41,18 +41,28 @@ export interface MailServer {
   /** An IPv6 address is in brackets. */
   readonly host: string
   readonly port: number
-  readonly tls: "implicit" | "starttls"
+  readonly tls: "implicit" | "starttls" | "none"
+}
+
+/** A relay takes mail without TLS and without a login. Usually only the nodes can reach it. */
+export function isRelay({ kind, url }: { readonly kind: string; readonly url?: unknown }): boolean {
+  return kind === "mail" && String(url).startsWith("smtp+plain:")
 }
 
 /** Like `webhookTarget`, for the URL of a mail server. */
 export function mailTarget(text: string, policy: TargetPolicy): Result<MailServer, string> {
-  const [, scheme, authority] = /^(smtps?):\/\/([^/\\?#\s]+)\/?$/.exec(text) ?? []
+  const [, scheme, authority] = /^(smtps?|smtp\+plain):\/\/([^/\\?#\s]+)\/?$/.exec(text) ?? []
   // The parser normalises host names and addresses only for the schemes of the web.
   const asWeb = `https://${authority}`
   if (scheme === undefined || !URL.canParse(text) || !URL.canParse(asWeb))
     return err(
       "expected smtps://HOST[:PORT] for TLS (port 465), or smtp://HOST[:PORT] for STARTTLS (port 587)",
     )
+  if (scheme === "smtp+plain") {
+    const relay = allowed(new URL(asWeb), policy, "mail without TLS is only for a relay in your own network")
+    const port = Number(new URL(text).port || 25)
+    return relay.kind === "ok" ? ok({ host: relay.value.hostname, port, tls: "none" }) : relay
+  }
   const tls = scheme === "smtps" ? "implicit" : "starttls"
   const port = Number(new URL(text).port || (tls === "implicit" ? 465 : 587))
   if (port === 465 && tls === "starttls") return err("port 465 starts with TLS; write smtps://")

@@ -1,6 +1,7 @@
 /**
- * Hands one mail to a server (RFC 6409). Only EHLO and STARTTLS are ever sent in clear. The Worker runs
- * without Node's modules, on which mail libraries depend, so the witness and the nodes share this client.
+ * Hands one mail to a server (RFC 6409). Only EHLO and STARTTLS are sent in clear, except to a relay. The
+ * Worker runs without Node's modules, on which mail libraries depend, so the witness and the nodes share this
+ * client.
  */
 import type { MailReceiver } from "../receivers/mail.ts"
 import type { MailServer } from "../target.ts"
@@ -85,6 +86,8 @@ export class Submission {
   async #logIn(extensions: Extensions): Promise<void> {
     const { username, password } = this.#receiver
     if (username === undefined || password === undefined) return
+    if (this.#server.tls === "none")
+      throw new MailFailure("endpoint-rejected", "a password is never sent in clear; use smtp:// or smtps://")
     const offered = extensions.flatMap(([name, ...methods]) => (name === "AUTH" ? methods : []))
     const usable = Object.entries(loginAnswers(username, password)).find(([name]) => offered.includes(name))
     if (usable === undefined)
