@@ -100,6 +100,7 @@ const withNamespaces = [
     "ip-resource",
     "joining",
     "import-draft",
+    "like-heartbeat",
     "like-keepalived",
     "like-pacemaker",
     "joining-watchdog",
@@ -157,6 +158,7 @@ export const needs: readonly Need[] = [
   program("nft", "nftables", [...withNamespaces, "watchdog"]),
   program("sysctl", "procps", [...withNamespaces, "fence-devices", "stored-data", "stored-data-previous"]),
   program("ping", "iputils-ping", [
+    "like-heartbeat",
     ...withNewSites,
     "address-routes",
     "advice",
@@ -183,6 +185,7 @@ export const needs: readonly Need[] = [
       "chaos",
       "driver-contract",
       "from-pacemaker",
+      "like-heartbeat",
       "like-pacemaker",
       "ocf-agents",
       "prechecks",
@@ -298,6 +301,7 @@ export const needs: readonly Need[] = [
     "ways",
   ]),
   program("socat", "socat", [
+    "like-heartbeat",
     "incidents",
     ...withLiveDemo,
     "witness-path",
@@ -347,6 +351,7 @@ export const needs: readonly Need[] = [
   program("libvirtd", "libvirt-daemon", ["recipes"]),
   program("virsh", "libvirt-clients", ["recipes"]),
   program("catatonit", "catatonit", ["recipes"]),
+  program("stonith", "cluster-glue", ["like-heartbeat"]),
   program("dbus-daemon", "dbus", ["recipes"]),
   {
     what: "the network plugins of Podman",
