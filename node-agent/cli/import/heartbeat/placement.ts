@@ -84,12 +84,14 @@ function checksOf(haCf: HaCf, failback: Failback, deadtime: number): readonly Ta
   }
   if (checks.size === 0) return []
   haCf.note(haCf.all("deadping"), "kept", "`fall` of the checks")
+  if (failback === "on")
+    haCf.note(ipfail, "changed", "there is no failback while a ping node answers neither node")
   if (checks.size === 1) haCf.note(ipfail, "kept", "`prefer` in each service")
   else
     haCf.note(
       ipfail,
       "changed",
-      "ipfail counted the ping nodes that answer; in `prefer`, an earlier one outweighs all later ones, and a failback needs all",
+      "ipfail counted the ping nodes that answer; in `prefer`, an earlier one outweighs all later ones",
     )
   return [...checks.values()]
 }

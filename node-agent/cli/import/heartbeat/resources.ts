@@ -23,7 +23,8 @@ export function translated(member: Member, scripts: Scripts): Translation {
   const { script, values } = member
   if (isAddress(script)) return addressOf(member)
   if (!scriptName.test(script)) return refused("expected the name of a script in resource.d or init.d")
-  if (looksSecret("", values.join(" ")))
+  const withoutPaths = values.map((value) => value.replace(/^([\w.-]+:)?\/[\w./-]*$/, "/"))
+  if (looksSecret("", withoutPaths.join(" ")))
     return refused("an argument seems to be a password; move it into a file that only root can read")
   if (isDrbd(script)) return diskOf(member)
   if (script === "drbdupper" || (script === "drbd" && !scripts?.has(script)))

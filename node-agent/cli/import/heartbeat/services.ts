@@ -42,6 +42,7 @@ export function servicesOf(
   surroundings: Surroundings,
 ): { readonly services: readonly DraftService[]; readonly ledger: readonly LedgerEntry[] } {
   const { draft, hosts, scripts, placement, isFenced } = surroundings
+  const machineProof = isFenced ? "operator" : "watchdog"
   const names = new Names()
   const earlier = new Map<Group, DraftService | undefined>()
   const services: DraftService[] = []
@@ -63,18 +64,26 @@ export function servicesOf(
       .map((part) => ({ kind: part.keys.kind, name: resourceNames.take(nameOf(part)), ...part.keys }))
     const ties = tiesOf(group, earlier)
     const nodes = [...new Set([preferred, ...hosts])].map((host) => host.name)
-    const keys = { nodes, ...fencingKeys(members, isFenced), ...placement, ...ties.keys }
-    const service = { name, keys, resources: withinLimit(resources) }
+    const replicas = members.some(({ script }) => isDrbd(script)) || undefined
+    const withProof = (proof: string): DraftService => ({
+      name,
+      keys: { nodes, replicas, proof, ...placement, ...ties.keys },
+      resources: withinLimit(resources),
+    })
+    const errorWith = (added: DraftService): string | undefined =>
+      errorOf(draftText({ ...draft, services: [...services, added] }))
+    const isGated = isGateEnough(members) && errorWith(withProof("gate")) === undefined
+    const service = withProof(isGated ? "gate" : machineProof)
     const refusal = parts.some(({ remark }) => remark.verdict === "refused")
       ? "one of its resources is refused"
-      : (whyUnsafe(members) ?? errorOf(draftText({ ...draft, services: [...services, service] })))
+      : (whyUnsafe(members) ?? whyShared(service, services) ?? errorWith(service))
     earlier.set(group, refusal === undefined ? service : undefined)
     if (refusal === undefined) services.push(service)
     const accepted = [
       remarkOf("kept", `service ${name}, which prefers ${preferred.name}`),
       failedStart,
       ...ties.remarks,
-      ...storageRemarks(members),
+      ...storageRemarks(members, service),
     ]
     for (const remark of refusal === undefined ? accepted : [remarkOf("refused", refusal)])
       ledger.push({ ...remark, file, line, setting: `group ${name}` })
@@ -130,12 +139,13 @@ function hasAddress(members: readonly Member[]): boolean {
   return members.some(({ script }) => isAddress(script))
 }
 
-function fencingKeys(members: readonly Member[], isFenced: boolean): Table {
-  const replicas = members.some(({ script }) => isDrbd(script)) || undefined
-  const isGated =
-    hasAddress(members) && (replicas ? !members.some(mayUseOtherStorage) : !members.some(isProgram))
-  if (isGated) return { replicas, proof: "gate" }
-  return { replicas, proof: isFenced ? "operator" : "watchdog" }
+/** The gate does not cover the guests' own addresses. */
+const hypervisors = /^(xen|libvirt|qemu|kvm|lx[cd]|(open)?vz|vserver|vmware|vbox)/i
+
+function isGateEnough(members: readonly Member[]): boolean {
+  if (!hasAddress(members)) return false
+  if (!members.some(({ script }) => isDrbd(script))) return !members.some(isProgram)
+  return !members.some((member) => mayUseOtherStorage(member) || hypervisors.test(member.script))
 }
 
 function mayUseOtherStorage(member: Member): boolean {
@@ -147,12 +157,32 @@ function mayUseOtherStorage(member: Member): boolean {
   return !drbdDevice.test(device) && !options.split(",").includes("bind")
 }
 
-function storageRemarks(members: readonly Member[]): readonly Remark[] {
-  if (!members.some(({ script }) => isDrbd(script)) || !hasAddress(members)) return []
-  const reason = members.some(mayUseOtherStorage)
-    ? 'fenced like a service on a shared disk, because haresources does not show that its storage is on DRBD. If `lsblk --inverse` on the primary shows all of it on this DRBD device, proof = "gate" is enough and fails over faster'
-    : "its programs are fenced only by DRBD and the gate, so they must not write anywhere else"
-  return [remarkOf("changed", reason)]
+function storageRemarks(members: readonly Member[], { keys }: DraftService): readonly Remark[] {
+  if (!keys.replicas || !hasAddress(members)) return []
+  if (keys.proof === "gate")
+    return [
+      remarkOf(
+        "changed",
+        "its programs are fenced only by DRBD and the gate, so they must not write anywhere else",
+      ),
+    ]
+  const reason =
+    "fenced like a service on a shared disk, because haresources does not show that its storage is on DRBD. If " +
+    '`lsblk --inverse` on the primary shows all of it on this DRBD device, proof = "gate" is enough and fails over faster'
+  return members.some(mayUseOtherStorage) ? [remarkOf("changed", reason)] : []
+}
+
+/** The agent stops what it finds running on a standby, so two services would stop each other's program. */
+function whyShared({ resources }: DraftService, others: readonly DraftService[]): string | undefined {
+  const identityOf = ({ unit, agent, parameters }: Table): string => JSON.stringify([unit, agent, parameters])
+  const taken = new Set(others.flatMap((other) => other.resources.map(identityOf)))
+  const shared = resources
+    .filter(({ unit, agent }) => unit || (agent && !/:(MailTo|Delay)$/.test(String(agent))))
+    .find((resource) => taken.has(identityOf(resource)))
+  return (
+    shared &&
+    `an earlier line has ${shared.name} too. If it may run on both nodes, remove it from these lines and start it at boot`
+  )
 }
 
 function whyUnsafe(members: readonly Member[]): string | undefined {

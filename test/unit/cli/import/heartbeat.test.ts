@@ -194,6 +194,19 @@ describe("haresources", () => {
     ).toEqual([undefined, ["d0"], ["d0", "d1"], undefined, undefined])
   })
 
+  it.each(["isc-dhcp-server", "xendomains"])("does not trust the gate with %s on DRBD", (script) => {
+    expect(servicesOf(`a ${address} drbddisk::r0 ${script}`)[0]?.keys.proof).toBe("watchdog")
+  })
+
+  it.each([
+    ["nginx", 1],
+    ["Filesystem::nas:/keys::/srv/keys::nfs", 1],
+    ["MailTo::root", 2],
+    ["own::x", 2],
+  ])("with %s on two lines, imports %i", (word, count) => {
+    expect(servicesOf(`a ${address} ${word}\nb 10.0.0.51 ${word}`)).toHaveLength(count)
+  })
+
   it("does not start a program whose disk is refused", () => {
     expect(servicesOf(`a drbddisk\na ${address} mysql`)).toMatchObject([{ keys: { mode: "manual" } }])
   })
