@@ -8,6 +8,7 @@ test.each([
   [201, "a site without an uplink was not paged while another site heard it"],
   [1798676770, "the lost uplink of a member never lasted, because the member forgets it every 30 s"],
   [1798692081, "a lost site waited for a restarted agent's list, and then again for its `for` duration"],
+  [1798749984, "service-alone returned at the other site, and stayed open without its last event"],
 ])("[A23] seed %i: %s", (seed) => {
   const { violations, notifications } = runDrill({ seed })
   expect(violations).toEqual([])

@@ -124,10 +124,14 @@ function isGone({ kind, labels, listedBy, reported, beginnings }: Condition, lis
   if (listedBy !== undefined)
     return lists.find((list) => sourceOf(list) === listedBy)?.report.complete ?? true
   if (!shownByStatus.includes(kind)) return false
-  const ofSite = lists.filter(({ site }) => site === labels.site)
-  const isLater = ofSite.some(({ at }) => at >= (beginnings.at(-1) ?? 0) + listedWithinMs)
+  // The incident of a service may have returned at another site than the one at which it began.
+  const reporter = reported && lists.find(({ node }) => node === reported.node)
+  const ofSite = lists.filter(({ site }) => site === labels.site || site === reporter?.site)
+  const isLater = ofSite.some(
+    ({ at, site }) => site === (reporter ?? labels).site && at >= (beginnings.at(-1) ?? 0) + listedWithinMs,
+  )
   // An older agent reports its own conditions by events only.
-  const hasReporter = reported === undefined || ofSite.some(({ node }) => node === reported.node)
+  const hasReporter = reported === undefined || reporter !== undefined
   const isHealthy = ofSite.every(({ report }) => report.complete && report.open.length === 0)
   return isLater && hasReporter && isHealthy && ofSite.some(({ node }) => node === undefined)
 }
