@@ -18,6 +18,7 @@ import { addressFaults } from "./faults/addresses.ts"
 import { clientWayFaults } from "./faults/client-ways.ts"
 import { fenceFaults } from "./faults/fence-devices.ts"
 import { firewallFaults } from "./faults/firewall.ts"
+import { lastMemberFaults } from "./faults/last-member.ts"
 import { machineFaults } from "./faults/machines.ts"
 import { networkFaults } from "./faults/network.ts"
 import { stopFaults } from "./faults/stops.ts"
@@ -63,6 +64,7 @@ export const steps: readonly Step[] = [
   ...takeoverFaults,
   ...witnessFaults,
   ...stopFaults,
+  ...lastMemberFaults,
   ...fenceFaults,
   ...commands,
   ...changes,

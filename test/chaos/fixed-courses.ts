@@ -69,6 +69,6 @@ export const fixedCourses: Readonly<Record<string, Course>> = {
   imported: {
     layout: "pair",
     services: ["keepalived", "pacemaker"],
-    rounds: inTurn("power", "kill", "cable", "blackout"),
+    rounds: inTurn("power", "kill", "cable", "blackout", "last-member", "last-member-everywhere"),
   },
 }

@@ -29,6 +29,8 @@ const corosyncPages = ["proxmox-page", "pcs-page", "qnetd-changes", "forced-quor
 
 const cutOvers = ["from-keepalived", "from-pacemaker"]
 
+const likePacemaker = ["like-pacemaker", "like-pacemaker-placement"]
+
 const firstYear = ["lifecycle-page", "routine-page", "plain-reboot"]
 
 const withContainers = [
@@ -102,7 +104,7 @@ const withNamespaces = [
     "import-draft",
     "like-heartbeat",
     "like-keepalived",
-    "like-pacemaker",
+    ...likePacemaker,
     "joining-watchdog",
     "flapping",
     "links",
@@ -186,7 +188,7 @@ export const needs: readonly Need[] = [
       "driver-contract",
       "from-pacemaker",
       "like-heartbeat",
-      "like-pacemaker",
+      ...likePacemaker,
       "ocf-agents",
       "prechecks",
       "recipes",
@@ -336,7 +338,7 @@ export const needs: readonly Need[] = [
     tests: ["postgresql-slot-sync", "postgresql-upgrades"],
   },
   program("pgbackrest", "pgbackrest", ["postgresql-backups"]),
-  program("redis-server", "redis-server", ["debian-units", "redis"]),
+  program("redis-server", "redis-server", ["debian-units", "redis", "like-pacemaker-placement"]),
   program("cc", "gcc", ["adjusted-clocks"]),
   {
     what: "the headers of the C library",
@@ -374,12 +376,12 @@ export const needs: readonly Need[] = [
   },
   program("keepalived", "keepalived", ["import-draft", "from-keepalived", "like-keepalived"]),
   program("dbus-daemon", "dbus", ["from-pacemaker"]),
-  program("corosync", "corosync", [...withCorosync, "from-pacemaker", "like-pacemaker"]),
+  program("corosync", "corosync", [...withCorosync, "from-pacemaker", ...likePacemaker]),
   program("corosync-qdevice", "corosync-qdevice", withCorosync),
   program("sshd", "openssh-server", [...corosyncPages, "ansible", "from-keepalived"]),
   program("pcs", "pcs", ["pcs-page"]),
-  program("pacemakerd", "pacemaker", ["pcs-page", "from-pacemaker", "like-pacemaker"]),
-  program("cibadmin", "pacemaker-cli-utils", ["pcs-page", "from-pacemaker", "like-pacemaker"]),
+  program("pacemakerd", "pacemaker", ["pcs-page", "from-pacemaker", ...likePacemaker]),
+  program("cibadmin", "pacemaker-cli-utils", ["pcs-page", "from-pacemaker", ...likePacemaker]),
   program("crm_verify", "pacemaker-cli-utils", ["cib-inputs"]),
   program("corosync-qnetd-tool", "corosync-qnetd", ["qnetd-setup", "qnetd-tls"]),
   program("pk12util", "libnss3-tools", ["qnetd-tls"]),

@@ -59,9 +59,15 @@ vrrp_instance keepalived {
 
 const groupPort = 7108
 
-/** A group of `Filesystem` and `anything`, which runs the writer. */
+const sharedDisk = onSharedDisk("pacemaker", groupPort)
+
+/** Without it, the last member of the group is dead and cannot start. */
+export const lastMemberDirectory = "/run/statistics"
+
+/** A group of `Filesystem`, `anything`, which runs the writer, and a `Dummy`. */
 export const pacemaker: Service = {
-  ...onSharedDisk("pacemaker", groupPort),
+  ...sharedDisk,
+  boot: (plan) => `${sharedDisk.boot?.(plan)}\nmkdir -p ${lastMemberDirectory}`,
   expand(own, plan) {
     const files = { "corosync.conf": corosyncConf(plan), "cib.xml": cib(nodesOf(plan)) }
     return imported(own, files, ["pacemaker", ...Object.keys(files)])
@@ -88,6 +94,7 @@ function cib(nodes: readonly string[]): string {
   <group id="pacemaker">
     ${primitive("mount", ocf("Filesystem"), filesystemOf("pacemaker"))}
     ${primitive("writer", ocf("anything"), writer)}
+    ${primitive("statistics", ocf("Dummy"), { state: `${lastMemberDirectory}/state` })}
   </group>
 </resources>
 <constraints/>

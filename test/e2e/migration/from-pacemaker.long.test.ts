@@ -1,6 +1,8 @@
 // The commands of docs/how-to/migrate/keepalived-pacemaker.md replace a running pair of Debian's Pacemaker, and go back, while a client watches.
 
+import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { nginxConfiguration } from "../../support/migration/compared-cibs.ts"
 import { blocksAt, CutOver } from "../../support/pages/cut-over.ts"
 
 const timeout = 600_000
@@ -22,34 +24,25 @@ system {\nsched_rr: no\nmove_to_root_cgroup: no\n}
 logging {\nto_syslog: yes\n}
 `
 
-const configuration = `<configuration>
-  <crm_config>
-    <cluster_property_set id="cib-bootstrap-options">
-      <nvpair id="stonith" name="stonith-enabled" value="false"/>
-    </cluster_property_set>
-  </crm_config>
-  <resources>
-    <group id="web">
-      <primitive id="address" class="ocf" provider="heartbeat" type="IPaddr2">
-        <instance_attributes id="address-attributes">
-          <nvpair id="address-ip" name="ip" value="10.0.0.50"/>
-          <nvpair id="address-netmask" name="cidr_netmask" value="24"/>
-        </instance_attributes>
-        <operations><op id="address-monitor" name="monitor" interval="10s" timeout="20s"/></operations>
-      </primitive>
-      <primitive id="nginx" class="systemd" type="nginx">
-        <operations><op id="nginx-monitor" name="monitor" interval="10s" timeout="100s"/></operations>
-      </primitive>
-    </group>
-  </resources>
-  <constraints><rsc_location id="web-on-a1" rsc="web" node="a1" score="50"/></constraints>
-  <rsc_defaults>
-    <meta_attributes id="defaults"><nvpair id="sticky" name="resource-stickiness" value="100"/></meta_attributes>
-  </rsc_defaults>
-</configuration>
-`
-
 const bothOnline = () => a1.until("crm_mon -1 | grep -F 'Online: [ a1 a2 ]'")
+
+/** The address moves with nginx, and stays on a2 when the unit can start nowhere. The unit is then repaired. */
+async function failStarts(): Promise<void> {
+  const dropIn = "/etc/systemd/system/nginx.service.d/broken.conf"
+  const hasAddress = "ip -o address | grep -F 10.0.0.50/"
+  for (const node of [a1, a2]) {
+    await node.until(`${hasAddress} && systemctl is-active nginx`)
+    // Pacemaker would take a crash right after the start for a failed start.
+    await sleep(5_000)
+    node.write(dropIn, "[Service]\nExecStartPre=/bin/sh -c 'touch /run/tried; exit 1'\n")
+    await node.must("rm -f /run/tried; systemctl daemon-reload; systemctl kill --signal=KILL nginx")
+    await node.until("test -e /run/tried")
+  }
+  await a2.must(`for each in $(seq 30); do ${hasAddress} || exit 1; sleep 0.5; done`)
+  expect(await lab.states("is-active", "nginx")).not.toContain("active")
+  // A killed nginx leaves its pid file, which the watch takes for a running server.
+  for (const node of [a1, a2]) await node.must(`rm -f ${dropIn} /run/nginx.pid; systemctl daemon-reload`)
+}
 
 beforeAll(async () => {
   await lab.start()
@@ -62,7 +55,7 @@ beforeAll(async () => {
     )
   }
   await bothOnline()
-  a1.write("/etc/web.xml", configuration)
+  a1.write("/etc/web.xml", nginxConfiguration)
   await a1.must("cibadmin --modify --allow-create --xml-file /etc/web.xml; crm_verify --live-check")
   watch.start({ nginx: (node) => node.peek("root/run/nginx.pid") !== undefined })
   await watch.servedBy("a1")
@@ -71,6 +64,14 @@ beforeAll(async () => {
 afterAll(() => lab.end())
 
 describe("from Pacemaker", { timeout }, () => {
+  it("Pacemaker keeps the address when the unit cannot start", async () => {
+    await failStarts()
+    await a1.must("crm_resource --cleanup --resource nginx --node a1")
+    await watch.servedBy("a1")
+    await a1.must("crm_resource --cleanup --resource nginx")
+    await a2.must("systemctl reset-failed")
+  })
+
   it("the cluster is built while Pacemaker serves", async () => {
     await lab.timed("Pacemaker, import and build", "a1", async () => {
       await lab.follow(importing)
@@ -101,6 +102,14 @@ describe("from Pacemaker", { timeout }, () => {
     await watch.servedBy("a1")
     await lab.survivesNextFailure()
     expect(watch.takeOverlaps()).toEqual([])
+  })
+
+  it("the cluster keeps the address too when the unit cannot start", async () => {
+    await failStarts()
+    await a1.must("quorumbeat service cleanup web")
+    await a1.until("quorumbeat service move web a1 --once")
+    await watch.servedBy("a1")
+    await lab.survivesNextFailure()
   })
 
   it("the service fails over, and Pacemaker does not return with the node", async () => {

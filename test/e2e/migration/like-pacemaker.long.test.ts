@@ -1,56 +1,14 @@
 // Debian's Pacemaker and the cluster imported from its CIB go through the same course, and call the agents alike.
-import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { Cluster } from "../../support/cluster/cluster.ts"
-import type { Keys, ServicePlan } from "../../support/cluster/cluster-toml.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
-import {
-  cibOf,
-  element,
-  importPacemaker,
-  meta,
-  operations,
-  parameters,
-  primitive,
-} from "../../support/migration/cib.ts"
-import { type Call, LoggedGroup, realPacemaker } from "../../support/migration/logged-group.ts"
+import { awkwardText, loggedCib } from "../../support/migration/compared-cibs.ts"
+import type { Call, LoggedGroup } from "../../support/migration/logged-group.ts"
+import { limit, type Product, sideBySide } from "../../support/migration/side-by-side.ts"
 
-const limit = 120_000
-const text = `two  words; $(hostname) \`id\` /b* "a" 'b' \\n`
-const deepCheck = element(
-  "op",
-  { name: "monitor", interval: "2s", timeout: "40s" },
-  parameters({ OCF_CHECK_LEVEL: "20" }),
-)
-
-const cib = cibOf({
-  properties: { "stonith-action": "off" },
-  resources: [
-    primitive("power", "stonith:fence_logged", parameters({ pcmk_host_map: "a:plug-a;b:plug-b;c:plug-c" })),
-    element(
-      "group",
-      { id: "shop" },
-      meta({ "resource-stickiness": "1000", "migration-threshold": "2" }),
-      primitive("disk", "ocf:test:Logged", parameters({ text }), `<operations>${deepCheck}</operations>`),
-      primitive("address", "ocf:heartbeat:IPaddr2", parameters({ ip: "10.78.46.100", cidr_netmask: "24" })),
-      primitive(
-        "app",
-        "ocf:test:Logged",
-        parameters({ undeclared: "1" }),
-        operations({ name: "monitor", interval: "1s" }, { name: "stop", timeout: "30s" }),
-      ),
-    ),
-  ],
-  constraints: ["a", "b", "c"].map((node, index) =>
-    element("rsc_location", { rsc: "shop", node, score: `${30 - index}` }),
-  ),
-})
-
-interface Product {
-  start(node: string): void
-  whole(): Promise<unknown>
-}
+/** In ms. Corosync's token times out after 3650, and its consensus after 4380 more. */
+const pause = 5_500
 
 /** The starts and stops of each step, and who has the address after it. */
 async function course(group: LoggedGroup, product: Product) {
@@ -81,6 +39,10 @@ async function course(group: LoggedGroup, product: Product) {
     await step(`${node} boots as a standby`, `${node} monitor app`)
   }
   await step("first start", "start app")
+  machines.of("a").signal("SIGSTOP")
+  await sleep(pause)
+  machines.of("a").signal("SIGCONT")
+  await step("pause", "monitor app")
   group.answer("a", "disk", 190)
   await step("degraded check", "monitor disk")
   group.answer("a", "app", 1)
@@ -100,7 +62,7 @@ async function course(group: LoggedGroup, product: Product) {
   await machines.of("b").turnOff()
   await group.fence("b")
   await step("power cut", "start app")
-  return { steps, environments: environmentsOf(group.calls()) }
+  return { steps, switches: group.switches(), environments: environmentsOf(group.calls()) }
 }
 
 /** The variables of each kind of call on node a. Agents read a missing interval or check level as 0. */
@@ -121,71 +83,14 @@ function environmentsOf(calls: readonly Call[]) {
 /** The first two are Pacemaker's own. It sets the third only for an action that has an `op`. */
 const uncompared = /^OCF_RESKEY_(crm_feature_set|CRM_meta_on_node_uuid|CRM_meta_name)$/
 
-async function underPacemaker(group: LoggedGroup) {
-  const { stage } = group
-  const start = (node: string) => realPacemaker.startOne(stage, node)
-  const whole = () =>
-    waitFor(
-      { what: "all are online", limit, interval: 1_000 },
-      async () => (await realPacemaker.isWhole(stage)) || undefined,
-    )
-  await realPacemaker.prepare(stage)
-  await stage.machines.turnOn()
-  for (const node of stage.nodes) start(node)
-  await whole()
-  const [configuration = ""] = /<configuration>.*<\/configuration>/s.exec(cib) ?? []
-  stage.machines.of("a").run("cibadmin", "--replace", "--scope", "configuration", "--xml-text", configuration)
-  return await course(group, { start, whole })
-}
-
-async function imported(group: LoggedGroup) {
-  const { machines, nodes, directory } = group.stage
-  const { services, fences }: { services: ServicePlan[]; fences: Keys[] } = JSON.parse(
-    JSON.stringify({ ...importPacemaker(cib).draft, nodes }),
-  )
-  const cluster = await Cluster.prepare({
-    ...{
-      name: "imported",
-      directory,
-      machines,
-      program: workplace.program,
-      sites: [{ name: "site", nodes }],
-    },
-    ...{
-      profile: "relaxed",
-      timings: {},
-      hasWitness: false,
-      hasLedger: false,
-      trace: false,
-      services,
-      fences,
-    },
-  })
-  try {
-    cluster.startAgents()
-    return await course(group, {
-      start: (node) => cluster.agent(node).start(),
-      whole: () => cluster.whole(limit),
-    })
-  } finally {
-    await cluster.end()
-  }
-}
-
 const workplace = await createWorkplace("like-pacemaker")
 let theirs: Awaited<ReturnType<typeof course>>
 let ours: typeof theirs
 
-function run(product: typeof imported) {
-  const group = new LoggedGroup(join(workplace.directory, product.name))
-  return product(group).finally(() => group.stage.machines.remove())
-}
-
 beforeAll(async () => {
-  const runs = [run(underPacemaker), run(imported)] as const
-  await Promise.allSettled(runs)
-  theirs = await runs[0]
-  ours = await runs[1]
+  const results = await sideBySide(workplace, loggedCib, course)
+  theirs = results.theirs
+  ours = results.ours
 }, 900_000)
 
 afterAll(() => removeWorkplace(workplace))
@@ -195,13 +100,18 @@ it("the same resources start and stop in the same order, and the same node has t
     Object.values(theirs.steps)
       .flatMap(({ holders }) => holders)
       .join(""),
-  ).toBe("aaabccbbc")
+  ).toBe("aaaabccbbc")
   expect(ours.steps).toEqual(theirs.steps)
+})
+
+it("a fence device that hangs is given up after its timeout, and the next level is used", () => {
+  expect(theirs.switches).toEqual(["off plug-b", "hangs plug-c", "off plug-c"])
+  expect(ours.switches).toEqual(theirs.switches)
 })
 
 it("[H7] starts, stops, probes and checks get the same OCF variables", () => {
   expect(theirs.environments["a monitor disk 2000"]).toMatchObject({
-    OCF_RESKEY_text: text,
+    OCF_RESKEY_text: awkwardText,
     OCF_CHECK_LEVEL: "20",
   })
   expect(ours.environments).toEqual(theirs.environments)

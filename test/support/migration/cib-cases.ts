@@ -16,25 +16,26 @@ const unit = (id: string, ...children: string[]) => primitive(id, `systemd:${id}
 const ocf = (id: string, type: string, pairs: Pairs) =>
   primitive(id, `ocf:heartbeat:${type}`, parameters(pairs))
 const ip = ocf("ip", "IPaddr2", { ip: "192.0.2.80", cidr_netmask: "24" })
-const group = (id: string, ...children: string[]) => element("group", { id }, ...children)
+export const group = (id: string, ...children: string[]) => element("group", { id }, ...children)
 const clone = (id: string, ...children: string[]) => element("clone", { id }, ...children)
 const promotable = (child: string, pairs: Pairs = {}) =>
   clone("ms", meta({ promotable: "true", ...pairs }), child)
 const drbd = primitive("disk", "ocf:linbit:drbd", parameters({ drbd_resource: "data" }))
 const mount = (device: string) => ocf("mount", "Filesystem", { device, directory: "/srv", fstype: "ext4" })
-const colocation = (rsc: string, other: string, more: Pairs = {}) =>
+export const colocation = (rsc: string, other: string, more: Pairs = {}) =>
   element("rsc_colocation", { rsc, "with-rsc": other, score: "INFINITY", ...more })
 const onPrimary = (rsc: string, role = "Promoted") => colocation(rsc, "ms", { "with-rsc-role": role })
 export const order = (first: string, then: string, more: Pairs = {}) =>
   element("rsc_order", { first, then, ...more })
-const location = (rsc: string, node: string, score: string) => element("rsc_location", { rsc, node, score })
+export const location = (rsc: string, node: string, score: string) =>
+  element("rsc_location", { rsc, node, score })
 const rule = (rsc: string, attributes: Pairs, ...expressions: Pairs[]) =>
   element(
     "rsc_location",
     { rsc },
     element("rule", attributes, ...expressions.map((each) => element("expression", each))),
   )
-const set = (attributes: Pairs, ...ids: string[]) =>
+export const set = (attributes: Pairs, ...ids: string[]) =>
   element("resource_set", attributes, ...ids.map((id) => element("resource_ref", { id })))
 const ping = clone(
   "uplink",
@@ -52,6 +53,26 @@ const pdu = (id: string, type = "fence_apc") =>
 const level = (target: string, index: string, devices: string) =>
   element("fencing-level", { target, index, devices })
 const fenced = { "stonith-enabled": "true" }
+
+const onDrbd = (proof: string, ...members: string[]): CibCase => ({
+  resources: [promotable(drbd), group("files", ...members)],
+  constraints: [onPrimary("files"), location("ms", "c", "-INFINITY")],
+  services: { files: { replicas: true, proof } },
+})
+const volumes = ocf("volumes", "LVM-activate", { vgname: "data", vg_access_mode: "system_id" })
+const otherDevices = [
+  "/dev/sdb1",
+  "/dev/drbdpool/files",
+  "/dev/drbd_vg/files",
+  "/dev/mapper/data-files",
+  "LABEL=files",
+  "-U 0a1b",
+]
+const required = { importance: undefined }
+const preferred = (...needs: string[]) => ({
+  importance: "preferred",
+  needs: needs.length > 0 ? needs : undefined,
+})
 
 export const cibCases: Readonly<Record<string, CibCase>> = {
   "a virtual IP alone has the gate": {
@@ -87,11 +108,88 @@ export const cibCases: Readonly<Record<string, CibCase>> = {
     ],
     services: { files: { replicas: true, proof: "gate", order: ["disk", "mount", "ip"] } },
   },
-  "DRBD's gate does not cover another disk": {
-    resources: [promotable(drbd), group("files", mount("/dev/sdb1"), ip)],
-    constraints: [onPrimary("files")],
-    services: {},
-    refused: /primitive mount .* may not be on the DRBD device/,
+  ...Object.fromEntries(
+    otherDevices.map((device) => [
+      `DRBD's gate may not cover ${device}`,
+      onDrbd("watchdog", mount(device), ip),
+    ]),
+  ),
+  "DRBD by the name of its resource": onDrbd("gate", mount("/dev/drbd/by-res/data/0"), ip),
+  "DRBD without a virtual IP": onDrbd("watchdog", mount("/dev/drbd0")),
+  "DRBD with a guest": onDrbd("watchdog", ip, ocf("guest", "Xen", { xmfile: "/etc/guest" })),
+  "DRBD beside an exported disk": onDrbd(
+    "watchdog",
+    ocf("lun", "iSCSILogicalUnit", { path: "/dev/sdb" }),
+    ip,
+  ),
+  "LVM beside DRBD has the watchdog": onDrbd("watchdog", ocf("volumes", "LVM", { volgrpname: "data" }), ip),
+  "LVM beside DRBD keeps its fence devices": {
+    ...onDrbd("operator"),
+    properties: fenced,
+    resources: [pdu("power"), promotable(drbd), group("files", volumes, mount("/dev/data/files"), ip)],
+    fences: [{ name: "power" }],
+  },
+  "programs on DRBD restart in place, and a helper does not name the service": {
+    resources: [unit("stats"), promotable(drbd), mount("/dev/drbd0"), ip, unit("mariadb")],
+    constraints: [
+      onPrimary("mount", "Started"),
+      colocation("ip", "mount"),
+      colocation("mariadb", "ip"),
+      colocation("stats", "mariadb"),
+      location("ms", "c", "-INFINITY"),
+    ],
+    services: {
+      mariadb: {
+        order: ["disk", "mount", "ip", "mariadb", "stats"],
+        resources: [
+          { restart_limit: undefined },
+          { ...required, restart_limit: 999 },
+          required,
+          { ...preferred(), restart_limit: 999 },
+          preferred("mariadb"),
+        ],
+      },
+    },
+  },
+  "PostgreSQL is demoted before its address stops, and has a helper": {
+    resources: [promotable(ocf("db", "pgsqlms", {})), ip, unit("backup", meta({ critical: "false" }))],
+    constraints: [
+      onPrimary("ip"),
+      onPrimary("backup"),
+      order("ms", "ip", { "first-action": "promote", "then-action": "start", symmetrical: "false" }),
+      order("ms", "ip", { "first-action": "demote", "then-action": "stop", symmetrical: "false" }),
+    ],
+    services: { db: { resources: [required, required, { importance: "optional" }] } },
+  },
+  "a program that an address follows is required": {
+    resources: group(
+      "web",
+      unit("x"),
+      unit("y"),
+      ip,
+      unit("z"),
+      primitive("mail", "ocf:pacemaker:ClusterMon"),
+    ),
+    services: { web: { resources: [required, required, required, preferred()] } },
+  },
+  "a disk is still mounted before the program that it follows": {
+    resources: [mount("/dev/sdb1"), unit("x")],
+    constraints: [colocation("mount", "x")],
+    services: { x: { order: ["mount", "x"] } },
+  },
+  "a failed start that is not fatal moves a group only at a threshold": {
+    properties: { "stonith-enabled": "false", "start-failure-is-fatal": "false" },
+    resources: group("web", ip, unit("x", meta({ "migration-threshold": "3" })), unit("y")),
+    services: {
+      web: {
+        resources: [required, { ...preferred(), restart_limit: 2 }, { importance: "optional", needs: ["x"] }],
+      },
+    },
+  },
+  "a clone that starts after its address": {
+    resources: [ip, clone("proxies", unit("proxy"))],
+    constraints: [colocation("ip", "proxies"), order("ip", "proxies")],
+    services: { ip: { only_with: ["proxy"] }, proxy: { clone: true } },
   },
   "two primaries": {
     resources: [promotable(drbd, { "promoted-max": "2" }), ip],
@@ -225,8 +323,12 @@ export const cibCases: Readonly<Record<string, CibCase>> = {
     services: { x: { nodes: ["b"] } },
     refused: /primitive y .* leave no node/,
   },
-  "a stopped member holds back its whole service": {
-    resources: group("web", ip, unit("x", meta({ "target-role": "Stopped" }))),
+  "a stopped member and those after it are left out": {
+    resources: group("web", ip, unit("x", meta({ "target-role": "Stopped" })), unit("y")),
+    services: { web: { mode: undefined, order: ["ip"] } },
+  },
+  "a stopped first member holds back its whole service": {
+    resources: group("web", unit("x", meta({ "target-role": "Stopped" })), ip),
     services: { web: { mode: "manual" } },
   },
   "a virtual IP that follows a clone": {

@@ -1,6 +1,6 @@
 /** Writes CIBs for the nodes a, b and c, with one element on each line, and imports them. */
-import type { GivenLinks, Imported } from "../../../node-agent/cli/import/draft.ts"
-import { translatePacemaker } from "../../../node-agent/cli/import/pacemaker/translate.ts"
+import type { GivenLinks } from "../../../node-agent/cli/import/draft.ts"
+import { type Translation, translatePacemaker } from "../../../node-agent/cli/import/pacemaker/translate.ts"
 
 type Pairs = Readonly<Record<string, string>>
 
@@ -14,7 +14,7 @@ export function importPacemaker(
   cib: string,
   corosync = corosyncConf,
   links: GivenLinks = new Map(),
-): Imported {
+): Translation {
   return translatePacemaker({ file: "corosync.conf", text: corosync }, { file: "cib.xml", text: cib }, links)
 }
 

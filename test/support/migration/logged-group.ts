@@ -7,6 +7,7 @@ import { join } from "node:path"
 import { pacemaker } from "../../bench/failover/pacemaker.ts"
 import { waitFor } from "../cluster/waiting.ts"
 import { Stage } from "../virtual-ips/stage.ts"
+import { PlacedAgent } from "./placed-agent.ts"
 
 export const realPacemaker = pacemaker("pacemaker", "Pacemaker", { totem: "", link: "", monitorSeconds: 2 })
 
@@ -28,13 +29,21 @@ esac
 `
 
 const fenceAgent = (folder: string): string => `#!/bin/sh
-while IFS== read -r name value; do case $name in action) action=$value ;; plug|port) plug=$value ;; esac; done
+while IFS== read -r name value; do case $name in action) action=$value ;; plug|port) plug=$value ;; mood) mood=$value ;; esac; done
 case $action in
   metadata) echo '${metadata("fence_logged", "plug", "on off status monitor metadata")}' ;;
   status) [ ! -e ${folder}/$plug.off ] || exit 2 ;;
-  off) touch ${folder}/$plug.wanted; until [ -e ${folder}/$plug.off ]; do sleep 0.2; done ;;
+  off) echo \${mood:-off} $plug >> ${folder}/switches
+    [ -z "$mood" ] || { sleep 15; echo late $plug >> ${folder}/switches; exit 1; }
+    touch ${folder}/$plug.wanted; until [ -e ${folder}/$plug.off ]; do sleep 0.2; done ;;
 esac
 `
+
+/** Under Pacemaker, a replica finds its primary by the node's name. */
+const redisSetup = `install -d -m 777 /run/redis /run/redis-data /run/resource-agents /var/log/redis
+printf '%s\\n' 'dir /run/redis-data' 'appendonly yes' 'protected-mode no' 'repl-diskless-sync-delay 0' > /run/redis.conf
+printf '%s\\n' '127.0.0.1 localhost' '10.78.46.1 a' '10.78.46.2 b' '10.78.46.3 c' > /run/hosts
+mount --bind /run/hosts /etc/hosts`
 
 export interface Call {
   /** For example `a start disk without address`. */
@@ -44,6 +53,7 @@ export interface Call {
 
 export class LoggedGroup {
   readonly stage: Stage
+  readonly placed: PlacedAgent
   readonly #folder: string
 
   constructor(directory: string) {
@@ -54,6 +64,7 @@ export class LoggedGroup {
     writeFileSync(join(directory, "calls"), "")
     writeFileSync(join(directory, "Logged"), resourceAgent(directory), { mode: 0o755 })
     writeFileSync(join(directory, "fence_logged"), fenceAgent(directory), { mode: 0o755 })
+    this.placed = new PlacedAgent(directory)
     const { equipment } = realPacemaker
     this.stage = new Stage({
       ...equipment,
@@ -67,7 +78,8 @@ export class LoggedGroup {
         "/usr/lib/ocf/resource.d": ["test"],
       },
       setup: `${equipment?.setup}
-install -D -t /usr/lib/ocf/resource.d/test ${directory}/Logged
+install -D -t /usr/lib/ocf/resource.d/test ${directory}/Logged ${directory}/Placed
+${redisSetup}
 install -t /usr/sbin ${directory}/fence_logged`,
     })
   }
@@ -78,6 +90,11 @@ install -t /usr/sbin ${directory}/fence_logged`,
       const [line = "", ...pairs] = row.split("\t")
       return { line, variables: Object.fromEntries(pairs.map((pair) => pair.split(/=(.*)/, 2))) }
     })
+  }
+
+  /** What the fence devices were asked to turn off, without repetitions. */
+  switches(): readonly string[] {
+    return [...new Set(readFileSync(join(this.#folder, "switches"), "utf8").trim().split("\n"))]
   }
 
   holders(): readonly string[] {

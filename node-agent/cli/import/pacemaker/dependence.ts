@@ -57,14 +57,14 @@ export function withoutStoppedParts(
   relations: readonly Relation[],
   stopped: ReadonlySet<Primitive>,
 ): readonly Primitive[] {
-  const omitted = new Set(
-    connectedSets(primitives, relations)
-      // A replicated disk alone serves no client, so its service counts as stopped.
-      .filter((members) => members.some((member) => !stopped.has(member) && member.type !== "drbd"))
-      .flatMap((members) => members.filter((member) => stopped.has(member))),
-  )
+  const omitted = connectedSets(primitives, relations)
+    // A replicated disk alone serves no client, so its service counts as stopped.
+    .filter((members) => members.some((member) => !stopped.has(member) && member.type !== "drbd"))
+    .flatMap((members) => members.filter((member) => stopped.has(member)))
+  // What waits for an omitted resource could otherwise be started without it.
+  const absent = withDependents(omitted, dependencesOf(primitives, relations))
   const reason =
-    "stopped in Pacemaker by a target-role, so its service runs without it. To keep it, enable it and import again"
-  for (const { element } of omitted) ledger.note(element, "lost", reason)
-  return primitives.filter((primitive) => !omitted.has(primitive))
+    "stopped in Pacemaker by a target-role, so the draft runs without it. To keep it, enable it and import again"
+  for (const { element } of absent) ledger.note(element, "lost", reason)
+  return primitives.filter((primitive) => !absent.has(primitive))
 }

@@ -78,7 +78,11 @@ export function buildServices(context: Context, primitives: readonly Primitive[]
 
 /** The name of a group says more than that of a resource, unless the group has only helpers. */
 function nameOf({ members, minors }: Arrangement): string {
-  const main = mainResource(members, ({ type }) => type)
+  const main =
+    mainResource(
+      members.filter(({ type }) => type !== "drbd"),
+      ({ type }) => type,
+    ) ?? members[0]
   const group = main?.group ?? members.find((member) => member.group && !minors.has(member))?.group
   return group?.attributes.id ?? main?.id ?? ""
 }

@@ -102,7 +102,6 @@ describe("the telephone exchange", () => {
         replicas: true,
         proof: "gate",
         nodes: ["tel-b", "tel-a"],
-        migration_threshold: 2,
         require: ["gateway"],
         failback_after_s: undefined,
         resources: [
@@ -110,12 +109,12 @@ describe("the telephone exchange", () => {
           { kind: "ip", address: "192.0.2.60/32", device: undefined },
           { agent: "ocf:heartbeat:Filesystem", start_timeout_ms: 120_000 },
           { unit: "mariadb.service", monitor_interval_ms: 30_000 },
-          { unit: "asterisk.service" },
+          { unit: "asterisk.service", restart_limit: 1, importance: "preferred", needs: ["database"] },
         ],
       },
       archive: {
         proof: "watchdog",
-        nodes: undefined,
+        nodes: ["tel-a", "tel-b"],
         resources: [{ agent: "ocf:heartbeat:ZFS" }, { address: "192.0.2.61/24", device: "eth0" }],
       },
       guest: { proof: "watchdog", mode: "manual", anti_affinity: ["archive"] },
@@ -125,9 +124,7 @@ describe("the telephone exchange", () => {
       fences: [],
     })
     expect(linesOf(imported, "refused")).toMatch(/fence_scsi .*wwn-0x01 and .*wwn-0x02/)
-    expect(linesOf(imported, "lost")).toMatch(
-      /allow-migrate -> there is no live migration.*cli-prefer-archive/s,
-    )
+    expect(linesOf(imported, "lost")).toMatch(/allow-migrate -> there is no live migration/)
     expect(imported.draft.questions.join()).toContain("fencing resource-and-stonith")
   })
 
@@ -179,6 +176,18 @@ describe("corosync.conf", () => {
     )
     const links = new Map(["a", "b", "c"].map((name) => [name, [`[2001:db8::${name}]`]]))
     expect(importPacemaker(cibOf({}), conf, links).draft.nodes[2]?.links).toEqual(["[2001:db8::c]:5415"])
+  })
+
+  it.each([
+    ["", "8.03 s"],
+    ["token: 10000\ntoken_coefficient: 0", "22 s"],
+    ["token: 1000\nconsensus: 2500", "4.15 s"],
+  ])("with %j tolerates a pause of %s", (totem, pause) => {
+    const imported = importPacemaker(cibOf({}), `${corosyncConf}totem {\n${totem}\n}\n`)
+    const { misses = 0, retransmit_ms = 0 } = imported.draft.timings ?? {}
+    expectValid(imported)
+    expect(misses * retransmit_ms).toBeGreaterThanOrEqual(Number.parseFloat(pause) * 1_000)
+    expect(imported.draft.questions.join()).toContain(`after ${pause} of silence`)
   })
 
   it("gives votes and the tie breaker", () => {
@@ -233,6 +242,7 @@ describe("input that cannot be read", () => {
   it.each([
     ["totem {\nversion 2\n}", /corosync.conf:2: expected `key: value`/],
     ["\ntotem {\nversion: 2\n", /corosync.conf:2: this section is not closed/],
+    [`totem {\ntoken: 3s\n}\n${corosyncConf}`, /corosync.conf:2: token: expected a number/],
     ["}", /corosync.conf:1: expected/],
     ["a {\n".repeat(100), /nested too deeply/],
     [cibOf({}), /the CIB is the second argument/],
@@ -272,10 +282,9 @@ describe("passwords", () => {
     ]
     const { draft, ledger } = importPacemaker(cibOf({ properties: {}, resources }))
     expect(draftText(draft) + JSON.stringify(ledger)).not.toContain("hunter2")
-    expect(draft.questions.filter((each) => !/power fencing|does not monitor/.test(each))).toEqual([
-      expect.stringContaining(`${name.replace("-", "_")}=...`),
-      expect.stringContaining(`add ${name} to`),
-    ])
+    expect(draft.questions.filter((each) => !/of silence|power fencing|does not monitor/.test(each))).toEqual(
+      [expect.stringContaining(`${name.replace("-", "_")}=...`), expect.stringContaining(`add ${name} to`)],
+    )
   })
 
   it("leaves paths and ports alone", () => {
@@ -348,7 +357,9 @@ describe("for any input", { timeout: 120_000 }, () => {
         const isOrdinary = (name: string): boolean =>
           !/stonith|ping/.test(drawn[ids.indexOf(name)]?.[0] ?? "")
         for (const name of ids.filter(isOrdinary))
-          expect(verdictOf(name) === "refused").toBe(home(name) === undefined)
+          expect(
+            verdictOf(name) === "refused" || (verdictOf(name) === "lost" && cib.includes('"Stopped"')),
+          ).toBe(home(name) === undefined)
         for (const { keys, resources: own } of services)
           if (keys.proof === "gate") expect(own.map(({ kind }) => kind)).toEqual(own.map(() => "ip"))
         for (const each of constraints) {
@@ -360,7 +371,11 @@ describe("for any input", { timeout: 120_000 }, () => {
           if (own === undefined || dependent === on || !isOrdinary(on)) continue
           const names = own.resources.map(({ name }) => name)
           if ("first" in each) {
-            if (each.kind === "Optional") continue
+            // Clones and replicas run on nodes that do not have the address.
+            const isEverywhere =
+              own.keys.clone || (own.keys.replicas && own === other && names[0] === dependent)
+            if (each.kind === "Optional" || (isEverywhere && drawn[ids.indexOf(on)]?.[0].endsWith("IPaddr2")))
+              continue
             if (own === other) expect(names.indexOf(on)).toBeLessThan(names.indexOf(dependent))
             else expect(own.keys.after).toContain(other?.name)
           } else if (each.score === "INFINITY" && own !== other)
