@@ -210,7 +210,7 @@ function decompressed(data: Buffer): Buffer {
 let moduleFiles: readonly string[] | undefined
 
 /** A program with the shared libraries that it was linked with. */
-function installProgram(folder: string, to: string, from: string): void {
+export function installProgram(folder: string, to: string, from: string): void {
   const target = join(folder, to)
   mkdirSync(dirname(target), { recursive: true })
   copyFileSync(realpathSync(from), target)
@@ -233,7 +233,7 @@ function librariesOf(program: string): readonly string[] {
   }
 }
 
-function which(program: string): string {
+export function which(program: string): string {
   return execFileSync("sh", ["-c", `command -v ${program}`], { encoding: "utf8" }).trim()
 }
 

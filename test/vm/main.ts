@@ -16,6 +16,7 @@ import { makeDebianImage } from "./debian-image.ts"
 import { checkSystem } from "./gate/guest.ts"
 import { systems } from "./gate/systems.ts"
 import { makeImage } from "./image.ts"
+import { balanceLoad } from "./lvs.ts"
 import { runMachine } from "./machine.ts"
 import { mirrorCases } from "./mirror/cases.ts"
 import { debianDisk } from "./mirror/root-disk.ts"
@@ -119,8 +120,8 @@ const mirrorOptions = `Options of the cases of mirrored directories:
   --choose=WORDS,...      take these choices whenever a fault offers them, as a run prints them
   --keep-going            after a failure, go on from a fresh cluster`
 
-/** Two machines each. */
-const pairs = { nfs: serveFiles, watchdogs: resetByWatchdogs }
+/** Two nodes each. */
+const pairs = { lvs: balanceLoad, nfs: serveFiles, watchdogs: resetByWatchdogs }
 
 async function passes(name: string, run: () => Promise<void>): Promise<boolean> {
   try {

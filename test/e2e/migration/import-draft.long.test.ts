@@ -52,8 +52,7 @@ it("any node can begin, and the cut-over waits for all nodes and keeps other ser
   await machines.must(
     "a2",
     `echo '${instance("@a3 priority 200")}' >k.conf
-    quorumbeat import keepalived a1=k.conf a2=k.conf a3=k.conf --cluster edge ${links}
-    sed -i 's/^version = 1/&\\nprofile = "relaxed"/' draft.toml`,
+    quorumbeat import keepalived a1=k.conf a2=k.conf a3=k.conf --cluster edge ${links}`,
   )
   const witness = "--witness https://witness.example --credential-file operator.credential"
   await admit(`quorumbeat init --draft draft.toml ${witness}`, "a1", 2)
@@ -68,6 +67,7 @@ it("any node can begin, and the cut-over waits for all nodes and keeps other ser
   const file = await machines.must("a2", "cat /etc/quorumbeat/cluster.toml")
   expect(file.match(/:5415/g)).toHaveLength(3)
   expect(file).toMatch(/profile = "relaxed".*\[witness\]/s)
+  expect(file).toContain("misses = 10")
   expect(file).not.toContain("placeholder")
   await machines.must("own", "ping -c 1 -w 10 10.0.0.57 && ping -c 1 -w 10 10.0.0.70")
 }, 240_000)

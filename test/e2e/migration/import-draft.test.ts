@@ -54,7 +54,7 @@ it.each(["proxy", "router", "dns"] as const)("keepalived knows all of the sample
 
 it("the cluster runs beside keepalived, and takes the address only when keepalived has stopped everywhere", async () => {
   const files = nodes.map((name, index) => {
-    const lines = `advert_int 0.2\nunicast_peer {\n10.0.0.${2 - index}\n}\ntrack_script {\nwell\n}`
+    const lines = `version 3\nadvert_int 0.2\nunicast_peer {\n10.0.0.${2 - index}\n}\ntrack_script {\nwell\n}`
     const script = 'vrrp_script well {\nscript "/bin/true"\nuser root\n}\n'
     return written(name, { "main.conf": script + instance(lines, { priority: 100 + 10 * index }) })
   })
@@ -84,6 +84,9 @@ it("the cluster runs beside keepalived, and takes the address only when keepaliv
   expect(await machines.must("a2", commandOf("import apply"))).toContain(
     "every node can run its services: web",
   )
+  const patient = `sed 's/advert_int 0.2/advert_int 3/' ${files[1]} >slow.conf
+    quorumbeat import keepalived a2=slow.conf a1=${files[0]} -o slow.toml; quorumbeat import apply slow.toml`
+  expect((await machines.on("a2", patient)).output).toContain("but the running cluster only 750 ms")
   expect(await machines.on("a2", "quorumbeat import apply draft.toml")).toMatchObject({
     status: 1,
     output: expect.stringContaining("the required checks of web have not run"),

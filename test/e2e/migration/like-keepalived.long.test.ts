@@ -148,8 +148,7 @@ it("[S43] scripts get the same calls as under keepalived, and the address is on 
   await machines.must(
     "a1",
     `quorumbeat import keepalived ${inputs.join(" ")} --shared-data no
-    sed -i 's/^version = 1/&\\nprofile = "relaxed"/' draft.toml
-    sed s,/opt/lab/check,/opt/lab/stopper.sh, draft.toml >stopper.toml`,
+    sed 's,/opt/lab/check,/opt/lab/stopper.sh,; /^keepalived =/d' draft.toml >stopper.toml`,
   )
   await admit("quorumbeat init --draft draft.toml", "a2", ["a1", "a2"])
   await admit("quorumbeat invite", "a3", ["a3"])

@@ -176,6 +176,9 @@ test.each([
   [[{ ...proxy, full_percent: 80 }], {}, "without disk"],
   [[{ ...proxy, nodes: ["n1"] }], {}, "without watch = true"],
   [[{ ...proxy, watch: true, nodes: ["nowhere"] }], {}, "expected one of"],
+  [[proxy, { name: "up", stopped_by: ["proxy"] }], {}, "with keepalived = true"],
+  [[{ name: "any", any_of: ["any"] }], {}, "without any_of"],
+  [[{ name: "root", disk: "/", keepalived: true }], {}, "without run"],
   [[proxy, proxy], {}, "no other check"],
   [[{ ...proxy, run: ["true"] }], {}, "absolute path"],
 ])("[C4] the checks %j with %j are refused", (check, use, message) => {

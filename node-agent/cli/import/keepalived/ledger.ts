@@ -41,6 +41,23 @@ export class Notes {
   }
 }
 
+/**
+ * The kinds of settings that tests compare with the real keepalived. Nothing else is called kept. A line in a
+ * list, such as an address, is of the kind of its list.
+ */
+export const comparedKinds: ReadonlySet<string> = new Set(
+  `vrrp_instance vrrp_sync_group group interface priority preempt nopreempt preempt_delay virtual_ipaddress
+  virtual_ipaddress_excluded unicast_src_ip mcast_src_ip unicast_peer track_script track_interface
+  track_file vrrp_script vrrp_track_file script interval timeout fall rise
+  weight user script_user`.split(/\s+/),
+)
+
+function promised({ statement: { keyword, parent }, ...remark }: Note): Remark {
+  const isListed = /^(track_|virtual_|unicast_peer$|group$)/.test(parent?.keyword ?? "")
+  if (remark.verdict !== "kept" || comparedKinds.has((isListed && parent?.keyword) || keyword)) return remark
+  return { verdict: "changed", reason: `${remark.reason}; the effect may differ`, isNeedless: true }
+}
+
 export function entriesOf(
   statements: readonly Statement[],
   notes: readonly Note[],
@@ -56,7 +73,7 @@ export function entriesOf(
     const setting = `${path}${labelOf(statement)}`
     const remark = isReplaced ? needless("another line sets it") : remarkOn(statement)
     if (own.length === 0) entries.push({ ...remark, file, line, setting })
-    for (const { statement: _, ...note } of own) entries.push({ ...note, file, line, setting })
+    for (const note of own) entries.push({ ...promised(note), file, line, setting })
     if (isKeyword(keyword))
       for (const word of values.slice(1).filter(isKeyword))
         entries.push({ verdict: "lost", file, line, setting: `${path}${word}`, reason: secondKeyword })

@@ -2,7 +2,7 @@
 import { basename, dirname, join } from "node:path"
 import { deviceName, deviceShape } from "../../../../protocol/configuration/values.ts"
 import { keepalivedUse, namesKeepalived, readScript } from "../../../resources/command/keepalived-scripts.ts"
-import type { Table } from "../draft.ts"
+import { type Table, withoutReview } from "../draft.ts"
 import type { Notes } from "./ledger.ts"
 import type { NodeFile } from "./node-file.ts"
 import { accountOf, programOf, wrapped } from "./programs.ts"
@@ -100,7 +100,8 @@ function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | un
   }
   const probe = probeOf(definition, file, notes)
   if (probe === undefined) {
-    notes.add(line, "lost", "its command is not imported")
+    for (const part of [line, definition, ...definition.children])
+      notes.add(part, "lost", withoutReview("the check is not imported"))
     return undefined
   }
   for (const each of definition.children)

@@ -51,7 +51,7 @@ it("writes a valid draft, and overwrites another file only with --force", async 
     changed: true,
     draft,
     cluster: "main",
-    questions: [expect.stringContaining("witness")],
+    questions: [expect.stringContaining("witness"), expect.stringContaining("3.61 s of silence")],
   })
   expect(Object.keys(first.ledger[0])).toEqual(["verdict", "file", "line", "setting", "reason"])
   expect(JSON.parse((await run(...links, "--json")).stdout).changed).toBe(false)
@@ -119,8 +119,8 @@ it.each([
   ["pidof nginx || systemctl stop keepalived", "stops keepalived"],
   ["if ! pidof nginx; then /etc/init.d/keepalived stop; fi", "stops keepalived"],
   ["kill $(cat /run/keepalived.pid)", "stops keepalived"],
-  ["killall -0 keepalived || exit 1", "mentions keepalived"],
-  ["pidof nginx || { killall keepalived; exit 1; }", undefined],
+  ["killall -0 keepalived || exit 1", undefined],
+  ["pidof nginx || { killall keepalived; exit 1; }", "stops keepalived"],
   ["# stop keepalived\n. /etc/keepalived/env\nlogger -t keepalived stop", undefined],
   [undefined, "was not found"],
 ])("a check script with %j: %s", async (script, doubt) => {
@@ -135,7 +135,6 @@ it.each([
   ['notify "/bin/x | y"', "looks like shell syntax"],
   ["track_script {\nmissing\n}", "keepalived ignores it too"],
   ["no_accept", "filter them"],
-  ["smtp_alert", "alerts"],
   ["dont_track_primary", "no carrier"],
   ["virtual_ipaddress {\n10.0.0.9 label eth0:1\n}", "label"],
 ])("%j is a thing to do", async (lines, advice) => {

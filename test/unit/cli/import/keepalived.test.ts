@@ -6,11 +6,13 @@ import { describe, expect, it } from "vitest"
 import type { Imported } from "../../../../node-agent/cli/import/draft.ts"
 import { draftText } from "../../../../node-agent/cli/import/draft-text.ts"
 import { importKeepalived } from "../../../../node-agent/cli/import/keepalived/keepalived.ts"
+import { comparedKinds } from "../../../../node-agent/cli/import/keepalived/ledger.ts"
 import { readInput } from "../../../../node-agent/cli/input.ts"
 import { plainOfText, readEditedText } from "../../../../node-agent/host/files/toml-file.ts"
 import { CommandFailure } from "../../../../node-agent/host/output.ts"
 import { wrappedProblems } from "../../../../node-agent/resources/command/wrapped.ts"
 import { instance, sample, spellings } from "../../../support/migration/keepalived-files.ts"
+import { habitFiles, habits } from "../../../support/migration/keepalived-habits.ts"
 import { temporaryDirectory } from "../../control/fixtures.ts"
 
 const links = new Map([
@@ -74,7 +76,7 @@ describe("the samples", () => {
     expect(result.ledger).toContainEqual(
       expect.objectContaining({ verdict: "lost", line: 33, reason: expect.stringContaining("label") }),
     )
-    expect(JSON.stringify(result)).not.toContain("example")
+    expect(JSON.stringify(result)).not.toMatch(/example(?!\.)/)
   })
 
   it("a peer without a file is a node too", () => {
@@ -111,7 +113,7 @@ describe("the samples", () => {
     expect(services).toMatchObject([
       {
         name: "dns_one",
-        keys: { ...keys, nodes: ["a1", "a2"] },
+        keys: { ...keys, nodes: ["a1", "a2"], require: ["resolves", "lvs-runs"] },
         resources: [{ address: "192.0.2.53/24", device: "eth0" }],
       },
       { name: "dns_two", keys: { ...keys, nodes: ["a2", "a1"] } },
@@ -121,13 +123,16 @@ describe("the samples", () => {
         resources: [{ kind: "command", stop: ["/bin/true"] }],
       },
     ])
-    expect(checks).toMatchObject([{ name: "resolves", interval_ms: 5000, fall: 1, rise: 1 }])
+    expect(checks).toMatchObject([
+      { name: "resolves", interval_ms: 5000, fall: 1, rise: 1 },
+      { name: "lvs-runs" },
+    ])
     expect(todo).toMatch(/virtual_server is not imported.*no script that undoes/s)
   })
 })
 
 describe("files as people write them", () => {
-  const expected = imported([instance("", { priority: 150 })]).draft
+  const expected = imported([instance()]).draft
 
   it.each(Object.entries(spellings))("%s", (_, files) => {
     expect(fromFolder(files).draft.services).toEqual(expected.services)
@@ -161,16 +166,9 @@ describe("files as people write them", () => {
   const chain = Object.fromEntries(Array.from({ length: 20 }, (_, n) => [`${n}`, `include ${n + 1}`]))
 
   it.each([
-    [{ "main.conf": "\nvrrp_instance a {\n" }, "main.conf:2: the block that begins here has no }"],
-    [{ "main.conf": "include more", more: "\n\n}" }, "more:3: found a } that closes no block"],
-    [{ "main.conf": instance('notify "/bin/x') }, "main.conf:8: found a quote that is not closed"],
     [{ "main.conf": instance("priority {{ priority }}") }, "main.conf:8: found a template"],
-    [{ "main.conf": instance("priority HIGH") }, "main.conf:8: priority: expected a number from 0 to 255"],
-    [{ "main.conf": instance().replace(".57", ".570") }, "main.conf:6: expected an IP address"],
-    [{ "main.conf": instance().replace("/24", " 10.0.0.9") }, "main.conf:6: word 2: expected an option"],
-    [{ "main.conf": instance() + instance() }, "main.conf:10: vrrp_instance web is already defined"],
-    [{ "main.conf": "include /etc/keepalived/conf.d/*" }, "main.conf:1: include: found no"],
-    [{ "main.conf": "include /dev/zero" }, "main.conf:1: include: found no"],
+    [{ "main.conf": "include /etc/keepalived/conf.d/*" }, "main.conf:1: include matches no file"],
+    [{ "main.conf": "include /dev/zero" }, "main.conf:1: include matches no file"],
     [{ "main.conf": "include *.conf" }, "includes itself"],
     [{ "main.conf": `include ${"{a,b}".repeat(30)}` }, "more than 1000 alternatives"],
     [{ "main.conf": "include 0", ...chain }, "more than 16 files deep"],
@@ -212,8 +210,8 @@ describe("meanings", () => {
       tracking("/bin/x", "weight 2", { priority: 150 }),
       tracking("/bin/x", "weight 2"),
     )
-    expect(service?.keys.prefer).toEqual(["well"])
-    expect(ledger).toMatch(/changed .*well -> prefer well, .*too small for priorities that differ by 50/)
+    expect(service?.keys).toMatchObject({ prefer: undefined, require: ["keepalived-not-stopped"] })
+    expect(ledger).toMatch(/kept .*well -> watch well/)
   })
 
   it("a master without a priority has the highest", () => {
@@ -223,7 +221,7 @@ describe("meanings", () => {
 
   it("says that keepalived ignored a script that is defined after its use", () => {
     const { ledger } = draftOf(`${instance("track_script { late }")}vrrp_script late { script /bin/x }`)
-    expect(ledger).toMatch(/^changed vrrp_script late -> .*defined after its use/m)
+    expect(ledger).toMatch(/^lost .*late -> .*defined only after/m)
   })
 
   it("an address that is listed twice is imported once", () => {
@@ -257,7 +255,6 @@ describe("meanings", () => {
 
   it.each([
     ["no-such-program -x", "", 1],
-    ["exit 0", "", 1],
     ["/no/such", "weight 0 reverse", 1],
     ["/no/pgrep -f x", "weight 0 reverse", 1],
     ["true", "weight 0 reverse", 0],
@@ -284,10 +281,6 @@ describe("meanings", () => {
     expect(flapping.ledger).toContain("raise -> unknown")
   })
 
-  it("refuses a script whose user has no valid name", () => {
-    expect(draftOf(tracking("/bin/x", "user $root")).ledger).toMatch(/^refused .*user -> expected the name/m)
-  })
-
   it("reverse negates the check", () => {
     expect(["/bin/true", "/bin/false"].map((each) => passes(tracking(each, "weight 0 reverse")))).toEqual([
       false,
@@ -309,7 +302,7 @@ describe("meanings", () => {
   })
 
   it("a notify script gets keepalived's arguments, and keeps its user", () => {
-    const { service } = draftOf(instance('notify "/bin/tell all" nobody'))
+    const { service } = draftOf(`global_defs {\nscript_user nobody\n}\n${instance('notify "/bin/tell all"')}`)
     const words = ["/sbin/runuser", "-u", "nobody", "--", "/bin/tell", "all", "INSTANCE", "web"]
     expect(service?.resources[1]).toMatchObject({
       start: [...words, "MASTER", "100"],
@@ -349,32 +342,93 @@ describe("meanings", () => {
   })
 
   it.each([
-    ["virtual_rules {\nfrom 10.0.0.0/8 table 1\n}", "virtual_rules"],
-    ["virtual_routes {\nblackhole 10.1.0.0/16\n}", "blackhole"],
+    ['notify "/bin/x --password y"', "password"],
     ["track_bfd {\nx\n}", "track_bfd"],
     ["vrf red", "vrf"],
     ["virtual_ipaddress {\n~SEQ(N, 1, 3) 10.1.0.$N\n}", "~SEQ"],
     ["virtual_ipaddress {\n10.0.0.58\n}", "10.0.0.58"],
-  ])("%j is refused, with its service and no other", (lines, name) => {
+  ])("%j is refused, which holds back its service and no other", (lines, name) => {
     const { services, ledger } = draftOf(instance("", { name: "other", id: 8 }) + instance(lines))
-    expect(services.map((each) => each.name)).toEqual(["other"])
+    expect(services.map(({ keys }) => keys.mode)).toEqual([undefined, "manual"])
     expect(ledger).toMatch(new RegExp(`^refused vrrp_instance web: .*${name}`, "m"))
-    expect(ledger).not.toMatch(/^(kept|changed) vrrp_instance web/m)
   })
 
   it.each([
     "killall -0 keepalived",
     "/bin/systemctl is-active keepalived.service",
     "test -f /run/keepalived.pid",
-  ])("refuses %j, which fails after the cut-over", (script) => {
-    expect(draftOf(tracking(script)).ledger).toMatch(/^refused .*watches keepalived/m)
-    expect(draftOf(tracking("/etc/keepalived/check-keepalived.sh")).services).toHaveLength(1)
+  ])("%j gets a stand-in", (script) => {
+    expect(draftOf(tracking(script)).checks).toMatchObject([{ keepalived: true }])
+    expect(draftOf(tracking("killall -0 nginx")).checks[0]?.keepalived).toBeUndefined()
   })
 
-  it("refuses a check that differs between the nodes, and the 33rd service", () => {
-    expect(draftOf(tracking("/bin/x 1"), tracking("/bin/x 2")).ledger).toMatch(
-      /^refused .*runs another command on a1/m,
+  it.each([
+    [instance().slice(0, -2), "has no }"],
+    [`${instance()}}`, "closes no block"],
+    [instance() + instance(), "name of an earlier one"],
+    [instance('notify "/bin/x'), "is not closed"],
+    [instance("notify /bin/x 10.0.0.1 b c"), "no valid name"],
+    [instance("notify /bin/x a b c"), "are its user and group"],
+    [instance("priority HIGH"), "the default applies"],
+    [instance("virtual_ipaddress {\n10.0.0.570\n}"), "no IP address"],
+    [instance("unicast_peer {\npeer\n}"), "no node has this link"],
+    [instance("virtual_rules {\nfrom 10.0.0.0/8 table 1\n}"), "ip rule"],
+    [instance("virtual_routes {\nblackhole 10.1.0.0/16\n}"), "ip route"],
+    [instance().replace("/24", "/24 10.0.0.9"), "is no option"],
+    [`vrrp_sync_group g {\ngroup {\nweb\nmissing\n}\n}\n${instance()}`, "without missing"],
+    [tracking("/bin/x", "user $root"), "no valid name"],
+    [tracking("exit 0"), "shell syntax"],
+  ])("odd line %# is reported, and the service stays", (text, reason) => {
+    const { service, todo } = draftOf(text)
+    expect(service?.resources[0]).toMatchObject({ address: "10.0.0.57/24" })
+    expect(service?.keys.mode).toBeUndefined()
+    expect(todo).toContain(reason)
+  })
+
+  it.each([
+    ["", "3.61"],
+    ["advert_int 3", "9.61"],
+    ["advert_int 3\nversion 3", "10.83"],
+    ["priority 250\ndown_timer_adverts 5", "5.02"],
+  ])("with %j, the draft tolerates %s s", (lines, seconds) => {
+    const { timings, todo } = draftOf(instance(lines))
+    expect(todo).toContain(`after ${seconds} s of silence`)
+    expect(Number(timings?.misses) * Number(timings?.retransmit_ms)).toBeGreaterThanOrEqual(
+      Number(seconds) * 1_000,
     )
+  })
+
+  it.each([
+    [
+      "root\nb@c.org",
+      ["quorumbeat alerts add mail smtp+plain://10.1.1.1:26 from=quorumbeat@a1 to=root@localhost,b@c.org"],
+    ],
+    ["sysadmin@firewall.loc", []],
+  ])("mail to %j", (to, commands) => {
+    const text = `global_defs {\nsmtp_server 10.1.1.1 26\nnotification_email {\n${to}\n}\n}\n${instance()}`
+    expect(imported([text]).commands).toEqual(commands)
+  })
+
+  it("refuses a standby as a real server with direct routing", () => {
+    const text = `${instance()}virtual_server 10.0.0.57 80 {\nlb_kind DR\nreal_server 10.9.0.2 80 {\n}\n}`
+    expect(draftOf(text).ledger).toMatch(/^refused .*the gate blocks/m)
+    expect(draftOf(instance(), text).ledger).not.toContain("refused")
+  })
+
+  it("calls only those kinds of settings kept that are compared with the real keepalived", () => {
+    const text = `${habitFiles["keepalived.conf"]}`.replace(
+      "include checks.conf",
+      () => `${habitFiles["checks.conf"]}`,
+    )
+    const { ledger } = draftOf(text.replaceAll("10.0.0.", "10.9.0."), text.replaceAll("10.0.0.", "10.9.0."))
+    for (const kind of comparedKinds) expect(ledger).toMatch(new RegExp(`^kept ([^>\\n]*: )?${kind} `, "m"))
+    for (const [name, { ours }] of Object.entries(habits))
+      if (ours !== undefined) expect(ledger).toContain(`changed vrrp_instance ${name}: track_script`)
+    const uncompared = `vrrp_track_process p {\nprocess p\n}\n${instance("track_process {\np\n}")}`
+    expect(draftOf(uncompared).ledger).not.toMatch(/^kept .*process/m)
+  })
+
+  it("refuses the 33rd service", () => {
     const many = draftOf(Array.from({ length: 33 }, (_, id) => instance("", { name: `v${id}`, id })).join(""))
     expect(many.services).toHaveLength(32)
     expect(many.ledger).toContain("refused vrrp_instance v32")
