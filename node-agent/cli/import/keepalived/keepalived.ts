@@ -14,7 +14,7 @@ import { type Tolerance, toleranceFor } from "../profile.ts"
 import { Checks, requiring, withStopCheck } from "./checks.ts"
 import { entriesOf, type Note, Notes } from "./ledger.ts"
 import type { ReadFile } from "./lines.ts"
-import { balancerCheck, isBalanced, keepBalancer, noteBalancer } from "./lvs.ts"
+import { balancerCheck, balancerNotes, isBalanced, keepBalancer } from "./lvs.ts"
 import { mailCommand } from "./mail.ts"
 import {
   descendants,
@@ -53,20 +53,23 @@ export function importKeepalived(
   const withoutFile = nodes.map(({ name }) => name).filter((name) => !paths.has(name))
   const names = new Names()
   const checks = new Checks()
+  const balancer = balancerNotes(files, nodes)
   const services = routers
     .map((roles) => {
       const service = serviceOf(names.take(roles[0]?.name ?? ""), roles, withoutFile, checks)
-      const whole = isBalanced(roles, files)
-        ? requiring(service, checks.add("lvs-runs", balancerCheck))
-        : service
-      const isIncomplete = entries.some(isRefusal) || roles.some(({ notes }) => notes.all.some(isRefusal))
-      return isIncomplete ? heldBack(whole, general) : whole
+      const hasBalancer = isBalanced(roles, files)
+      const whole = hasBalancer ? requiring(service, checks.add("lvs-runs", balancerCheck)) : service
+      const remarks = [
+        ...entries,
+        ...roles.flatMap(({ notes }) => notes.all),
+        ...(hasBalancer ? balancer.all : []),
+      ]
+      return remarks.some(isRefusal) ? heldBack(whole, general) : whole
     })
     .map((service) => withStopCheck(service, checks))
-  noteBalancer(files, nodes, general)
   const addMail = mailCommand(files, general)
   const { profile, timings } = toleranceOf(routers, files, general)
-  const allNotes = [general, ...routers.flat().map((role) => role.notes)]
+  const allNotes = [general, balancer, ...routers.flat().map((role) => role.notes)]
   const notes = allNotes.flatMap(({ all }) => all)
   const questions = [
     ...questionsOn(files, withoutFile),

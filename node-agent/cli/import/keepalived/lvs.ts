@@ -1,7 +1,7 @@
 /** `virtual_server` stays in keepalived, and an address in front of it follows the nodes on which that runs. */
 import { parseUdpAddress } from "../../../../protocol/configuration/address.ts"
 import type { DraftNode } from "../draft.ts"
-import type { Notes } from "./ledger.ts"
+import { Notes } from "./ledger.ts"
 import type { NodeFile, Role } from "./node-file.ts"
 import { networkOf } from "./resources.ts"
 import { named, type Statement, setting } from "./syntax.ts"
@@ -24,7 +24,8 @@ export function isBalanced(roles: readonly Role[], files: readonly NodeFile[]): 
   )
 }
 
-export function noteBalancer(files: readonly NodeFile[], nodes: readonly DraftNode[], notes: Notes): void {
+export function balancerNotes(files: readonly NodeFile[], nodes: readonly DraftNode[]): Notes {
+  const notes = new Notes()
   for (const file of files)
     for (const server of serversIn([file])) {
       notes.questions.push(
@@ -40,6 +41,7 @@ export function noteBalancer(files: readonly NodeFile[], nodes: readonly DraftNo
             `the gate blocks the virtual IP on a standby, so a node cannot be a real server with ${method}`,
           )
     }
+  return notes
 }
 
 function serversIn(files: readonly NodeFile[]): readonly Statement[] {

@@ -58,6 +58,8 @@ export function preferenceDifference(roles: readonly Role[], weighted: number): 
 
 /** Whether weights that unseat no master could still choose a successor, or hold back a failback. */
 export function mayReorder(roles: readonly Role[], light: readonly Tracked[]): boolean {
+  // An address owner drops some weights, and turns others into 0.
+  if (roles.some(({ priority }) => priority === ownerPriority)) return true
   if (roles.length <= 2 && roles.every(({ preemptDelay }) => preemptDelay === undefined)) return false
   return roles.some((role, at) =>
     roles.slice(at + 1).some((later) => effectivePriority(role, light) <= effectivePriority(later)),

@@ -76,7 +76,7 @@ describe("the samples", () => {
     expect(result.ledger).toContainEqual(
       expect.objectContaining({ verdict: "lost", line: 33, reason: expect.stringContaining("label") }),
     )
-    expect(JSON.stringify(result)).not.toMatch(/example(?!\.)/)
+    expect(JSON.stringify(result)).not.toMatch(/(?<!for )example(?!\.)/)
   })
 
   it("a peer without a file is a node too", () => {
@@ -401,7 +401,9 @@ describe("meanings", () => {
   it.each([
     [
       "root\nb@c.org",
-      ["quorumbeat alerts add mail smtp+plain://10.1.1.1:26 from=quorumbeat@a1 to=root@localhost,b@c.org"],
+      [
+        "quorumbeat alerts add mail 'smtp+plain://10.1.1.1:26' 'from=quorumbeat@a1' 'to=root@localhost,b@c.org'",
+      ],
     ],
     ["sysadmin@firewall.loc", []],
   ])("mail to %j", (to, commands) => {
@@ -412,6 +414,7 @@ describe("meanings", () => {
   it("refuses a standby as a real server with direct routing", () => {
     const text = `${instance()}virtual_server 10.0.0.57 80 {\nlb_kind DR\nreal_server 10.9.0.2 80 {\n}\n}`
     expect(draftOf(text).ledger).toMatch(/^refused .*the gate blocks/m)
+    expect(draftOf(text).service?.keys.mode).toBe("manual")
     expect(draftOf(instance(), text).ledger).not.toContain("refused")
   })
 
