@@ -171,6 +171,12 @@ describe("mail over a node's connections", () => {
     expect(exim.take()).toEqual([])
   })
 
+  it("[A4] sends no password to a relay without TLS", async () => {
+    const url = exim.url("clear").replace("smtp", "smtp+plain")
+    expect((await send({ url })).reason).toContain("never sent in clear")
+    expect(exim.take()).toEqual([])
+  })
+
   it("names a wrong scheme and a missing login", async () => {
     expect((await send({ url: exim.url("starttls").replace("smtp", "smtps") })).reason).toContain(
       "needs smtp://",
