@@ -25,7 +25,6 @@ import { answerersOf } from "./api/answerer.ts"
 import { apiSocketPath, LocalApi } from "./api/local-api.ts"
 import { activeVirtualIps } from "./api/virtual-ips.ts"
 import { HealthChecks } from "./checks/checks.ts"
-import { DirectPages } from "./direct-pages.ts"
 import { FenceDevices } from "./fence/devices.ts"
 import { HealthPorts } from "./health/ports.ts"
 import { healthSampler } from "./health-sampler.ts"
@@ -40,6 +39,7 @@ import type { ControlEffect, ControlSetup, FromControl, StatusReport, ToControl 
 import { MetricsServer } from "./metrics/server.ts"
 import { liftRealtimeLimit } from "./normal-limits.ts"
 import { OwnFile, runningConfiguration } from "./own-file.ts"
+import { NodePages } from "./receivers/node-pages.ts"
 import { NodeReceivers } from "./receivers/node-receivers.ts"
 import { ReceiverStore } from "./receivers/store.ts"
 import { Clones } from "./services/clones.ts"
@@ -71,7 +71,7 @@ export class Control {
   readonly #fences: FenceDevices
   readonly #api: LocalApi
   /** `undefined` if this node does not page. */
-  readonly #pages: DirectPages | undefined
+  readonly #pages: NodePages | undefined
   readonly #hooks: Hooks
   readonly #history: History
   readonly #answererFor: ReturnType<typeof answerersOf>
@@ -123,7 +123,7 @@ export class Control {
         ? undefined
         : this.#derive(
             (config) =>
-              new DirectPages({
+              new NodePages({
                 config,
                 file,
                 stateDirectory: setup.stateDirectory,

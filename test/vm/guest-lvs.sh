@@ -19,10 +19,10 @@ fail() {
   finish
 }
 on() { # MACHINE COMMANDS
-  /usr/bin/nsenter -t "$(cat "/tmp/$1")" -n -m -p -u sh -ec "cd /lab; $2"
+  nsenter -t "$(cat "/tmp/$1")" -n -m -p -u sh -ec "cd /lab; $2"
 }
 machine() { # NAME ADDRESS
-  /usr/bin/unshare -npuf --mount-proc sh -c 'while sleep 1000; do :; done' &
+  unshare -n -p -u -f --mount-proc sh -c 'while sleep 1000; do :; done' &
   sleep 1
   /usr/bin/pgrep -P $! >"/tmp/$1"
   $ip link add "$1" up master lan type veth peer name eth0 netns $!

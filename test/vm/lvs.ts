@@ -29,8 +29,7 @@ export async function balanceLoad(
   for (const name of ["lab", "modules"]) mkdirSync(join(root, name), { recursive: true })
   importPair(join(root, "lab"), workplace.program)
   removeWorkplace(workplace)
-  for (const name of ["keepalived", "pgrep", "ip", "nsenter", "unshare"])
-    installProgram(root, `usr/bin/${name}`, which(name))
+  for (const name of ["keepalived", "pgrep", "ip"]) installProgram(root, `usr/bin/${name}`, which(name))
   installProgram(root, "init", join(import.meta.dirname, "guest-lvs.sh"))
   const modules = ["veth", "bridge", "ip_vs_rr"].flatMap((name) =>
     installWithDependencies(name, join(root, "modules")),

@@ -1,9 +1,9 @@
 // The usual ways to stop keepalived fail a check, and leave the real one alone. The scripts have their own processes and /run.
 
-import { execFileSync } from "node:child_process"
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { expect, it } from "vitest"
+import { expect, it, onTestFinished } from "vitest"
+import { Machines } from "../../support/machines/machines.ts"
 import { instance } from "../../support/migration/keepalived-files.ts"
 import { temporaryDirectory } from "../../unit/control/fixtures.ts"
 
@@ -38,18 +38,15 @@ it("[CK13] a script stops only its own stand-in", () => {
     return join(cwd, `${index}.sh`)
   })
   writeFileSync(join(cwd, "conf"), instance())
-  const machine = `mount -t tmpfs -o noexec none /run; ip link add eth0 type veth peer name eth1
-    keepalived -nP -f "$PWD/conf" &
+  const course = `mount -t tmpfs -o noexec none /run
+    keepalived -nP -f '${cwd}/conf' &
     until [ -s /run/vrrp.pid ]; do kill -0 $!; sleep 0.1; done
     "$@"; sleep 2; kill -0 $(cat /run/keepalived.pid) $(cat /run/vrrp.pid); test $(pgrep -cx keepalived) = 2`
   const program = [process.execPath, join(import.meta.dirname, "../../support/migration/stopping-checks.ts")]
-  const own = ["--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-  const printed = execFileSync("unshare", [...own, "sh", "-ec", machine, "sh", ...program, ...scripts], {
-    cwd,
-    timeout: 100_000,
-    killSignal: "SIGKILL",
-  })
-  const results: readonly string[] = JSON.parse(String(printed))
+  const machines = new Machines({ names: ["a1"], folder: cwd, interfaces: () => [["10.0.0.1/24"]] })
+  onTestFinished(() => machines.remove())
+  const printed = machines.of("a1").run("timeout", "100", "sh", "-ec", course, "sh", ...program, ...scripts)
+  const results: readonly string[] = JSON.parse(printed)
   expect([...stops, ...harmless].map((line, index) => [line, results[index]])).toEqual([
     ...stops.map((line) => [line, "it tried to stop keepalived"]),
     ...harmless.map((line) => [line, ""]),

@@ -45,7 +45,7 @@ export class Checks {
   }
 }
 
-/** A stop of keepalived ended all its instances, whichever of them tracked the script, and with any weight. */
+/** A stop of keepalived ended all its instances, whichever tracked the script, and with any weight. */
 export function withStopCheck(service: DraftService, checks: Checks): DraftService {
   const scripts = checks.tables.filter(({ keepalived }) => keepalived).map(({ name }) => name)
   if (scripts.every((name) => [service.keys.require].flat().includes(name))) return service

@@ -1,4 +1,4 @@
-/** What decides a VRRP election besides the checks: priorities, preemption, and the wait for a silent master. */
+/** The rules of a VRRP election: priorities, preemption, and the wait for a silent master. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import type { Notes } from "./ledger.ts"
 import { isOn, named, type Statement, setting } from "./syntax.ts"

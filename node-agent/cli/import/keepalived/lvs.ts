@@ -1,4 +1,4 @@
-/** `virtual_server` stays in keepalived, and an address in front of it follows the nodes on which that runs. */
+/** `virtual_server` stays in keepalived, and its address needs a node on which that runs. */
 import { parseUdpAddress } from "../../../../protocol/configuration/address.ts"
 import type { DraftNode } from "../draft.ts"
 import { Notes } from "./ledger.ts"

@@ -81,7 +81,7 @@ function doubtAbout(text: string): string | undefined {
 
 const defaultUser = "keepalived_script"
 
-/** `own` is what the script itself says about its user and group. Undefined if keepalived does not run it. */
+/** `own` has the user and group that the script names. Undefined if keepalived does not run it. */
 export function accountOf(
   script: Statement,
   own: readonly string[],

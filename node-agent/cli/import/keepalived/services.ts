@@ -135,7 +135,16 @@ function resourcesOf(roles: readonly Role[], withoutFile: readonly string[]): re
     }))
   }
   const names = new Names()
-  return [...ipResources(roles, scopeOf), ...merged("routes"), ...merged("commands")].map((each) => ({
+  const resources = [...ipResources(roles, scopeOf), ...merged("routes"), ...merged("commands")]
+  const idle = roles.filter(
+    ({ addresses, routes, commands }) => addresses.length + routes.length + commands.length === 0,
+  )
+  // If any node of a service has a resource, each needs one (SPEC C23).
+  if (resources.length > 0 && idle.length > 0) {
+    const nodes = scopeOf(idle.map((role) => ({ role })))
+    resources.push({ kind: "command", name: "nothing", start: ["/bin/true"], stop: ["/bin/true"], nodes })
+  }
+  return resources.map((each) => ({
     ...each,
     name: names.take(String(each.name)),
   }))
@@ -156,6 +165,15 @@ function ipResources(
       if (devices.size === 1 && prefix === same[0]?.prefix)
         role.notes.add(statement, "kept", `${text} on ${place}`)
       else role.notes.add(statement, "changed", `${text} on ${place}, because the files differ`)
+    if (devices.size > 1)
+      for (const { role, statement } of same) {
+        const instance = statement.parent?.parent
+        role.notes.add(
+          instance && setting(instance, "interface"),
+          "changed",
+          withoutReview("the network decides"),
+        )
+      }
     return { text, device, nodes: scopeOf(same) }
   })
   return [...Map.groupBy(addresses, ({ device, nodes }) => `${device} ${nodes}`).values()].flatMap((same) =>

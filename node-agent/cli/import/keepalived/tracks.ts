@@ -43,7 +43,8 @@ export function tracksOf(
   notes: Notes,
 ): readonly Track[] {
   for (const each of named(block.children, "track_interface", ...Object.keys(definedKinds)))
-    notes.add(each, "kept", "checks of the service")
+    if (each.values.length > 0) notes.add(each, "lost", "only the names in { } are tracked")
+    else notes.add(each, "kept", "checks of the service")
   for (const each of named(block.children, "track_bfd"))
     notes.refuse(each, "Quorumbeat has no BFD; track a script that pings the neighbour")
   return [

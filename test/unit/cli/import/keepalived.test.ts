@@ -377,6 +377,7 @@ describe("meanings", () => {
     [instance().replace("/24", "/24 10.0.0.9"), "is no option"],
     [`vrrp_sync_group g {\ngroup {\nweb\nmissing\n}\n}\n${instance()}`, "without missing"],
     [tracking("/bin/x", "user $root"), "no valid name"],
+    [instance("track_script well"), "only the names in { }"],
     [tracking("exit 0"), "shell syntax"],
   ])("odd line %# is reported, and the service stays", (text, reason) => {
     const { service, todo } = draftOf(text)
@@ -429,6 +430,10 @@ describe("meanings", () => {
       if (ours !== undefined) expect(ledger).toContain(`changed vrrp_instance ${name}: track_script`)
     const uncompared = `vrrp_track_process p {\nprocess p\n}\n${instance("track_process {\np\n}")}`
     expect(draftOf(uncompared).ledger).not.toMatch(/^kept .*process/m)
+  })
+
+  it("a node whose only address is invalid does not prevent the draft", () => {
+    expect(draftOf(instance(), instance().replace(".57", ".x")).service?.keys.mode).toBe("manual")
   })
 
   it("refuses the 33rd service", () => {
