@@ -34,14 +34,13 @@ async function failStarts(): Promise<void> {
     await node.until(`${hasAddress} && systemctl is-active nginx`)
     // Pacemaker would take a crash right after the start for a failed start.
     await sleep(5_000)
-    node.write(dropIn, "[Service]\nExecStartPre=/bin/sh -c 'touch /run/tried; exit 1'\n")
+    node.write(dropIn, "[Service]\nExecStartPre=\nExecStartPre=/bin/sh -c 'touch /run/tried; exit 1'\n")
     await node.must("rm -f /run/tried; systemctl daemon-reload; systemctl kill --signal=KILL nginx")
     await node.until("test -e /run/tried")
   }
   await a2.must(`for each in $(seq 30); do ${hasAddress} || exit 1; sleep 0.5; done`)
   expect(await lab.states("is-active", "nginx")).not.toContain("active")
-  // A killed nginx leaves its pid file, which the watch takes for a running server.
-  for (const node of [a1, a2]) await node.must(`rm -f ${dropIn} /run/nginx.pid; systemctl daemon-reload`)
+  for (const node of [a1, a2]) await node.must(`rm -f ${dropIn}; systemctl daemon-reload`)
 }
 
 beforeAll(async () => {

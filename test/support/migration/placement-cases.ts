@@ -145,9 +145,12 @@ export const placementCases: Readonly<Record<string, PlacementCase>> = {
     ],
     outcomes: ["f1 r1 x1", "f2 r2 x2", "r2 x2"],
   },
-  /** Each fault makes one start fail. The resource returns to its preferred node when that has expired. */
+  /**
+   * Each fault makes one start fail. The resource returns to its preferred node when that has expired.
+   * Pacemaker overlooks a failure that expires while it waits for the start of `timeout`.
+   */
   expiry: {
-    resources: [failing({ "failure-timeout": "10s", "resource-stickiness": "0" })],
+    resources: [failing({ "failure-timeout": "30s", "resource-stickiness": "0" })],
     fault: "rm $fault; exit 1",
     outcomes: ["f1", "f1", "f1"],
   },

@@ -58,7 +58,7 @@ async function imported<Result>(group: LoggedGroup, cib: string, course: Course<
     timings: Record<string, number>
     services: ServicePlan[]
     fences: Keys[]
-  } = JSON.parse(JSON.stringify(importPacemaker(cib).draft))
+  } = JSON.parse(JSON.stringify({ ...importPacemaker(cib).draft, nodes }))
   const cluster = await Cluster.prepare({
     name: "imported",
     directory,
