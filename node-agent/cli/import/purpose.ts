@@ -10,8 +10,8 @@ const accessories =
 const ranks = [storage, addresses, accessories]
 
 /**
- * `resources` are in start order. `typeOf` gives the name of the agent, unit or init script. Of equal ones the
- * first wins, because operators put what matters least at the end.
+ * `resources` are in start order. `typeOf` gives the name of the agent, unit or init script. Of equal ones
+ * the first wins, because operators put what matters least at the end.
  */
 export function mainResource<Resource>(
   resources: readonly Resource[],

@@ -13,15 +13,16 @@ export interface CibCase extends Sections {
 }
 
 const unit = (id: string, ...children: string[]) => primitive(id, `systemd:${id}`, ...children)
-const ocf = (id: string, type: string, pairs: Pairs) =>
+export const ocf = (id: string, type: string, pairs: Pairs) =>
   primitive(id, `ocf:heartbeat:${type}`, parameters(pairs))
-const ip = ocf("ip", "IPaddr2", { ip: "192.0.2.80", cidr_netmask: "24" })
+export const ip = ocf("ip", "IPaddr2", { ip: "192.0.2.80", cidr_netmask: "24" })
 export const group = (id: string, ...children: string[]) => element("group", { id }, ...children)
 const clone = (id: string, ...children: string[]) => element("clone", { id }, ...children)
 const promotable = (child: string, pairs: Pairs = {}) =>
   clone("ms", meta({ promotable: "true", ...pairs }), child)
 const drbd = primitive("disk", "ocf:linbit:drbd", parameters({ drbd_resource: "data" }))
-const mount = (device: string) => ocf("mount", "Filesystem", { device, directory: "/srv", fstype: "ext4" })
+export const mount = (device: string) =>
+  ocf("mount", "Filesystem", { device, directory: "/srv", fstype: "ext4" })
 export const colocation = (rsc: string, other: string, more: Pairs = {}) =>
   element("rsc_colocation", { rsc, "with-rsc": other, score: "INFINITY", ...more })
 const onPrimary = (rsc: string, role = "Promoted") => colocation(rsc, "ms", { "with-rsc-role": role })
@@ -54,7 +55,7 @@ const level = (target: string, index: string, devices: string) =>
   element("fencing-level", { target, index, devices })
 const fenced = { "stonith-enabled": "true" }
 
-const onDrbd = (proof: string, ...members: string[]): CibCase => ({
+export const onDrbd = (proof: string, ...members: string[]): CibCase => ({
   resources: [promotable(drbd), group("files", ...members)],
   constraints: [onPrimary("files"), location("ms", "c", "-INFINITY")],
   services: { files: { replicas: true, proof } },
@@ -189,7 +190,7 @@ export const cibCases: Readonly<Record<string, CibCase>> = {
   "a clone that starts after its address": {
     resources: [ip, clone("proxies", unit("proxy"))],
     constraints: [colocation("ip", "proxies"), order("ip", "proxies")],
-    services: { ip: { only_with: ["proxy"] }, proxy: { clone: true } },
+    services: { ip: { only_with: ["proxy"], after: ["proxy"] }, proxy: { clone: true } },
   },
   "two primaries": {
     resources: [promotable(drbd, { "promoted-max": "2" }), ip],

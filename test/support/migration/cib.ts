@@ -1,5 +1,6 @@
 /** Writes CIBs for the nodes a, b and c, with one element on each line, and imports them. */
 import type { GivenLinks } from "../../../node-agent/cli/import/draft.ts"
+import type { BlockDevices } from "../../../node-agent/cli/import/pacemaker/block-devices.ts"
 import { type Translation, translatePacemaker } from "../../../node-agent/cli/import/pacemaker/translate.ts"
 
 type Pairs = Readonly<Record<string, string>>
@@ -14,8 +15,14 @@ export function importPacemaker(
   cib: string,
   corosync = corosyncConf,
   links: GivenLinks = new Map(),
+  machine?: BlockDevices,
 ): Translation {
-  return translatePacemaker({ file: "corosync.conf", text: corosync }, { file: "cib.xml", text: cib }, links)
+  return translatePacemaker(
+    { file: "corosync.conf", text: corosync },
+    { file: "cib.xml", text: cib },
+    links,
+    machine,
+  )
 }
 
 let ids = 0

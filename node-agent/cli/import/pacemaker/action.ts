@@ -1,8 +1,10 @@
 /** `quorumbeat import pacemaker`. */
+import { hostname } from "node:os"
 import { action } from "../../command-line/description.ts"
 import { readInput, readInputLeniently } from "../../input.ts"
 import type { GivenLinks } from "../draft.ts"
 import { importOptions, runImport } from "../report.ts"
+import { BlockDevices } from "./block-devices.ts"
 import { translatePacemaker } from "./translate.ts"
 
 export const fromPacemaker = action({
@@ -23,6 +25,7 @@ export const fromPacemaker = action({
         { file: corosync, text: readInputLeniently(corosync) },
         { file: cib, text: readInput(cib) },
         links,
+        new BlockDevices(hostname()),
       )
     // Corosync stays up, or the last of three nodes would lose quorum while it runs the resources.
     return runImport({ stop: "systemctl disable --now pacemaker", read }, values)

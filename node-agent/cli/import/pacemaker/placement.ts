@@ -200,7 +200,7 @@ function idleMembers(
   return isAllIdle ? meta.members : [...idle]
 }
 
-/** Each resource leaves by its `restart_limit`, which must be below the threshold. For both keys, 0 means never. */
+/** The threshold must be above each `restart_limit`. For both keys, 0 means never. */
 function failureKeys(meta: Meta): Table {
   const limited = meta.members.filter(
     (member) => member.form === "single" || member.meta.has("migration-threshold"),

@@ -6,6 +6,7 @@ import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { type DraftService, Names, type Table, withoutReview } from "../draft.ts"
 import { mainResource } from "../purpose.ts"
 import { isAddress, isOcfAgent, questionsOf, resourceKeys } from "./agents.ts"
+import type { BlockDevices } from "./block-devices.ts"
 import type { Cib, Setting } from "./cib.ts"
 import type { Constraints, Location, Relation } from "./constraints.ts"
 import { stoppedAmong, withoutStoppedParts } from "./dependence.ts"
@@ -23,6 +24,8 @@ export interface Context extends SourceCluster {
   readonly defaultTimeout: Setting | undefined
   /** The nodes that a fence device can power off. */
   readonly fenced: ReadonlySet<string>
+  /** Undefined unless the import runs on a node. */
+  readonly local: BlockDevices | undefined
   /** Returns the error of `config check` for a draft with these parts. */
   whyInvalid(parts: Parts): string | undefined
 }
@@ -145,7 +148,7 @@ class Builder {
     this.admitted.set(candidate, service)
     const questions = members.flatMap((member, index) => questionsOf(member, resources[index] ?? {}))
     const losses = lossesOf(service, members, this.#context.properties)
-    const storage = storageQuestions(name, members, keys.proof)
+    const storage = storageQuestions(name, members, keys.proof, this.#context.local)
     for (const question of [...questions, ...storage, ...placement.questions, ...losses])
       cib.ledger.questions.add(question)
   }
@@ -154,7 +157,7 @@ class Builder {
     const { ledger } = this.#context.cib
     const { name, members, relations } = candidate
     const awaited = { after: new Set<string>(), only_with: new Set<string>() }
-    const awaiting: { kind: keyof typeof awaited; element: Element; other: string }[] = []
+    const awaiting: { element: Element; other: string }[] = []
     for (const { kind, element, dependent, on } of relations) {
       const other = this.#homes.get(on)
       if (kind === "together" && dependent.form === "clone")
@@ -186,23 +189,20 @@ class Builder {
         else if (on.refusal === undefined)
           ledger.refuse(element, "the services would wait for each other", members)
         else dependent.refusal ??= on.refusal
-        awaiting.push({ kind, element, other: other.name })
+        awaiting.push({ element, other: other.name })
       }
     }
-    for (const { kind, element, other } of awaiting) {
-      const isNeeded = awaited.after.has(other) && awaited.only_with.has(other)
-      const difference =
-        kind === "after"
-          ? `keeps running when ${other} stops or restarts`
-          : `keeps running if ${other} runs nowhere`
-      ledger.note(
-        element,
-        "changed",
-        `\`${kind}\` of ${name}, which ${isNeeded ? `stops as a whole with ${other}` : difference}`,
-        members,
-      )
+    for (const { element, other } of awaiting) {
+      const reason = awaited.only_with.has(other)
+        ? `\`only_with\` and \`after\` of ${name}, which stops or moves as a whole as soon as ${other} fails`
+        : `\`after\` of ${name}, which keeps running when ${other} stops or restarts`
+      ledger.note(element, "changed", reason, members)
     }
-    return { after: listOrNone(awaited.after), only_with: listOrNone(awaited.only_with) }
+    // With `only_with` alone, the service would keep running when the clone runs nowhere (SPEC S30.1).
+    return {
+      after: listOrNone([...awaited.after, ...awaited.only_with]),
+      only_with: listOrNone(awaited.only_with),
+    }
   }
 
   #checkKeys({ name, members, locations }: Candidate): Table {
@@ -281,7 +281,7 @@ function noteMembers(
 }
 
 function fencingKeys(
-  { cib, fenced, whyInvalid }: Context,
+  { cib, fenced, local, whyInvalid }: Context,
   members: readonly Primitive[],
   resources: readonly Table[],
   { nodes, keys }: Placement,
@@ -295,7 +295,7 @@ function fencingKeys(
       members,
     )
   const replicas = first.form === "promotable" ? true : undefined
-  if (isGateEnough(members, resources)) {
+  if (isGateEnough(members, resources, local)) {
     const gated = { replicas, proof: "gate" }
     const service = { name: "gated", keys: { ...keys, ...gated }, resources: withinLimit(resources) }
     // Beside DRBD there may be no virtual IP, or a guest or a DHCP server that the gate does not block.

@@ -1,10 +1,11 @@
-/** Makes the draft and the ledger from the texts of corosync.conf and the CIB. Does no I/O. */
+/** Makes the draft and the ledger from the texts of corosync.conf and the CIB. Only `machine` does I/O. */
 import { hazardRefusals } from "../../../../protocol/configuration/checks/hazards.ts"
 import { readConfigText, sha256Hex } from "../../../host/files/toml-file.ts"
 import { usageFailure } from "../../../host/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
 import { type Draft, type GivenLinks, type Imported, notNeeded, reviewsOf } from "../draft.ts"
 import { draftText } from "../draft-text.ts"
+import type { BlockDevices } from "./block-devices.ts"
 import { Cib } from "./cib.ts"
 import { Constraints } from "./constraints.ts"
 import { readMembership } from "./corosync.ts"
@@ -25,7 +26,12 @@ export interface Translation extends Imported {
   readonly kept: ReadonlySet<KeptKind>
 }
 
-export function translatePacemaker(corosync: Input, cibInput: Input, links: GivenLinks): Translation {
+export function translatePacemaker(
+  corosync: Input,
+  cibInput: Input,
+  links: GivenLinks,
+  machine?: BlockDevices,
+): Translation {
   const cib = new Cib(cibInput.file, cibInput.text)
   const { ledger, ...membership } = readMembership(corosync.file, corosync.text, cib, links)
   const { nodes } = membership
@@ -58,8 +64,9 @@ export function translatePacemaker(corosync: Input, cibInput: Input, links: Give
   if (defaultTimeout !== undefined)
     cib.ledger.otherwiseLost(defaultTimeout.element, notNeeded("no resource uses it"))
   const constraints = new Constraints(cib, resources, nodes)
+  const local = nodes.some(({ uname }) => machine?.areOf(uname)) ? machine : undefined
   const parts = buildServices(
-    { ...surroundings, constraints, defaultTimeout, fenced, whyInvalid },
+    { ...surroundings, constraints, defaultTimeout, fenced, local, whyInvalid },
     primitives.filter(isServiceResource),
   )
   const entries = [...ledger, ...cib.ledger.entries(cib.file, cib.configuration)]
