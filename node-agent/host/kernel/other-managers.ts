@@ -2,7 +2,7 @@
  * Finds other cluster managers by their sockets in this network namespace. A keepalived that only balances
  * load has no VRRP socket, and so does not count.
  */
-import { readFileSync } from "node:fs"
+import { existsSync, readFileSync } from "node:fs"
 import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 
 /** A raw socket shows its protocol as its port: 112 is VRRP, and 51 the AH that may wrap it. */
@@ -15,11 +15,16 @@ export function otherManagers(): Result<readonly string[], string> {
     return ok([
       ...(vrrpSocket.test(sockets("raw") + sockets("raw6")) ? ["keepalived (VRRP)"] : []),
       ...(pacemakerSocket.test(sockets("unix")) ? ["Pacemaker"] : []),
-      ...(heartbeatSocket.test(sockets("unix")) ? ["Heartbeat"] : []),
+      ...(heartbeatSocket.test(sockets("unix")) && !hasHeartbeatExited() ? ["Heartbeat"] : []),
     ])
   } catch (cause) {
     return err(`its sockets cannot be read: ${reasonOf(cause)}`)
   }
+}
+
+/** Processes that its scripts have left inherit Heartbeat's socket, and keep it open after a clean exit. */
+function hasHeartbeatExited(): boolean {
+  return existsSync("/run/heartbeat") && !existsSync("/run/heartbeat.pid")
 }
 
 function sockets(family: "raw" | "raw6" | "unix"): string {

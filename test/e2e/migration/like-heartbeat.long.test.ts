@@ -61,30 +61,33 @@ it.concurrent.each([
   },
 )
 
-it.concurrent("failed starts differ as the ledger says, and without auto_failback a lost ping moves nothing", {
-  timeout,
-}, async () => {
-  const haresources =
-    "a2 10.0.0.50/24 app::web\na2 10.0.0.53/24 app::once::a2\na2 10.0.0.54/24 app::never::a1,a2\n"
-  const files = { haCf: `${common}\nping 10.0.0.250`, haresources }
-  const [theirs, ours] = await underBoth("failing", files, async (pair, product) => {
-    const placement = product === "heartbeat" ? "a1:; a2: 50 web" : "a1: 53 once; a2: 50 web"
-    await settles(pair, `${product}, failed starts`, placement, 0)
-    pair.machines.of("a2").run("nft", dropping("ip saddr 10.0.0.250"))
-    // Heartbeat reacts 30 s after it has given up a group. Each retry adds the group's address for a moment.
-    await sleep(70_000)
-    await settles(pair, `${product}, ping target lost`, placement, 0)
-    const starts = [...new Set(pair.takeStarts())].sort()
-    if (product === "quorumbeat") {
-      for (const machine of pair.machines.all) machine.run("nft", dropping("ip protocol udp"))
-      await sleep(15_000)
-      expect(await members(pair), "the serial line alone keeps the ring").toBe(2)
-    }
-    return starts
-  })
-  expect(theirs).toEqual(["a2 never a1,a2 start", "a2 once a2 start", "a2 web start"])
-  expect(ours).toEqual(["a1 never a1,a2 start", "a1 once a2 start", ...theirs])
-})
+// Neither file reacts to a lost ping target, because ipfail does not run without auto_failback.
+it.concurrent.each(["auto_failback on", "ping 10.0.0.250"])(
+  "with only %s, failed starts differ as the ledger says",
+  { timeout },
+  async (line) => {
+    const haresources =
+      "a2 10.0.0.50/24 app::web\na2 10.0.0.53/24 app::once::a2\na2 10.0.0.54/24 app::never::a1,a2\n"
+    const files = { haCf: `${common}\n${line}`, haresources }
+    const [theirs, ours] = await underBoth(line.replace(/ .*/, ""), files, async (pair, product) => {
+      const placement = product === "heartbeat" ? "a1:; a2: 50 web" : "a1: 53 once; a2: 50 web"
+      await settles(pair, `${product}, failed starts`, placement, 0)
+      pair.machines.of("a2").run("nft", dropping("ip saddr 10.0.0.250"))
+      // Heartbeat reacts 30 s after it has given up a group. Each retry adds the group's address for a moment.
+      await sleep(55_000)
+      await settles(pair, `${product}, ping target lost`, placement, 0)
+      const starts = [...new Set(pair.takeStarts())].sort()
+      if (product === "quorumbeat") {
+        for (const machine of pair.machines.all) machine.run("nft", dropping("ip protocol udp"))
+        await sleep(15_000)
+        expect(await members(pair), "the serial line alone keeps the ring").toBe(2)
+      }
+      return starts
+    })
+    expect(theirs).toEqual(["a2 never a1,a2 start", "a2 once a2 start", "a2 web start"])
+    expect(ours).toEqual(["a1 never a1,a2 start", "a1 once a2 start", ...theirs])
+  },
+)
 
 function dropping(match: string): string {
   return `add table ip fault; add chain ip fault in { type filter hook input priority 0; }; add rule ip fault in ${match} drop`

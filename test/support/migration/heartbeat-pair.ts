@@ -15,9 +15,11 @@ import { Machines } from "../machines/machines.ts"
 export const nodes = ["a1", "a2"] as const
 export type Product = "heartbeat" | "quorumbeat"
 
-const heartbeat = "/usr/libexec/heartbeat/heartbeat"
+const heartbeat =
+  "env HA_STOPRETRYMAX=1 LD_LIBRARY_PATH=/usr/libexec/heartbeat " +
+  "setpriv --bounding-set=-sys_boot /usr/libexec/heartbeat/heartbeat"
 const daemons = {
-  heartbeat: `env LD_LIBRARY_PATH=/usr/libexec/heartbeat setpriv --bounding-set=-sys_boot ${heartbeat} -f`,
+  heartbeat: `${heartbeat} -f`,
   quorumbeat: "quorumbeat agent",
 }
 
@@ -64,7 +66,7 @@ done
 for each in /etc/ha.d /usr/libexec/heartbeat /usr/share/heartbeat /usr/lib/heartbeat/plugins; do
   cp -r ${unpacked}$each $each
 done
-cp ${unpacked}/usr/lib/lib* /usr/libexec/heartbeat
+cp ${unpacked}/usr/lib/lib* $0/host/usr/libexec/heartbeat/* /usr/libexec/heartbeat
 cp -r $0/host/usr/lib/heartbeat/plugins /usr/lib/heartbeat
 cp $0/host/etc/ha.d/shellfuncs $0/ha.cf ${folder}/haresources ${folder}/authkeys /etc/ha.d
 cp ${folder}/app /etc/ha.d/resource.d
@@ -89,9 +91,9 @@ ln -s ${program} /usr/local/bin/quorumbeat`,
       const lines = [
         `logfile ${machine.folder("ha.log")}`,
         "realtime off",
+        "baud 38400",
         `node ${nodes.join(" ")}`,
         `ucast eth0 10.0.0.${2 - index}`,
-        "baud 38400",
         `serial ${realpathSync(tty)}`,
         this.#haCf,
       ]
