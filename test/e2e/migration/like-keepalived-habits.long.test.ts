@@ -122,12 +122,7 @@ async function follow(machines: PageMachines, product: Product): Promise<void> {
       })
     }
     await sleep(quietTime)
-    for (
-      let tries = 0;
-      tries < Number(process.env.TRIES ?? 60) && !isDeepStrictEqual(seen(), expected);
-      tries += 1
-    )
-      await sleep(1_000)
+    for (let tries = 0; tries < 45 && !isDeepStrictEqual(seen(), expected); tries += 1) await sleep(1_000)
     expect.soft(seen(), `${product}: ${step}`).toEqual(expected)
   }
 }

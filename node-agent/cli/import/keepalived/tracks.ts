@@ -178,6 +178,9 @@ function weightIn(
   }
 }
 
+/** In ms. Above it, the settle time of a check (SPEC CK6, CK7) is a noticeable delay. */
+const longPeriod = 10_000
+
 function scriptProbe(definition: Statement, file: NodeFile, notes: Notes): Probe | undefined {
   const script = setting(definition, "script")
   if (script === undefined) return notes.ignore(definition, "it has no script")
@@ -206,6 +209,12 @@ function scriptProbe(definition: Statement, file: NodeFile, notes: Notes): Probe
       !wanted || value === wanted ? "kept" : "changed",
       `${key} = ${value ?? "the default"}`,
     )
+    if (key.endsWith("_ms") && wanted > longPeriod)
+      notes.add(
+        statement,
+        "changed",
+        "a move or a start may wait this long again, for the results of all nodes",
+      )
     return value
   }
   const { user: name, group = name } = account
