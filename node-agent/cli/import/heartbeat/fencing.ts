@@ -33,7 +33,7 @@ export function fencingOf(haCf: HaCf, hosts: readonly Host[]): Fencing {
       haCf.note(
         directive,
         "changed",
-        'proof = "operator": confirm a lost node with `quorumbeat fence confirm`',
+        'proof = "operator": confirm a lost node with `quorumbeat fence confirm NODE`',
       )
     } else if (/^((external\/)?ssh|null|suicide)$/.test(plugin))
       haCf.note(

@@ -1,5 +1,5 @@
 /**
- * Chooses the kind of resource for a member of a resource group. Heartbeat calls `SCRIPT ARGUMENTS start` from
+ * Chooses the kind of resource for a member of a group. Heartbeat calls `SCRIPT ARGUMENTS start` from
  * resource.d, or else from init.d, without a timeout. Most scripts that it ships only call an OCF agent.
  */
 import { basename, dirname } from "node:path"
@@ -143,7 +143,7 @@ function agentFor({ script, values: given }: Member, names: readonly string[]): 
       keys,
       remark: remarkOf(
         "changed",
-        `${agent}, which mails each start and stop; \`quorumbeat alerts add mail\` also reports failures`,
+        `${agent}, which mails each start and stop; for mail about failures, see \`quorumbeat alerts add --help\``,
       ),
     }
   if (script !== "Delay")
@@ -161,7 +161,7 @@ function agentFor({ script, values: given }: Member, names: readonly string[]): 
   }
 }
 
-/** Many scripts fail to stop what is not running. Heartbeat accepts that after it has asked for the status. */
+/** Many scripts fail to stop what is not running. Heartbeat accepts that if their status agrees. */
 const lenientStop = '"$0" "$@" stop || "$0" "$@" status 2>&1 | grep -Eqi "stopped|not running"'
 
 /** It gets no monitor, because Heartbeat never required that `status` finds a running resource. */

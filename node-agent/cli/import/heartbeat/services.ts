@@ -192,7 +192,7 @@ function whyUnsafe(members: readonly Member[]): string | undefined {
 
 /**
  * Heartbeat moves all groups of a node together, and starts them in order. Some files rely on that, and have
- * the disk, the address and the program on different lines. Only groups that are complete in themselves may part.
+ * the disk, the address and the program on different lines. Only complete groups are independent.
  */
 function tiesOf(
   group: Group,

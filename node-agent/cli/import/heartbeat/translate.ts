@@ -86,7 +86,7 @@ function refusePacemaker(haCf: HaCf): void {
   throw inputFailure(
     directive,
     "Pacemaker manages the resources of this cluster, and Heartbeat ignores haresources. Save them with `cibadmin --query > cib.xml`, " +
-      "and use `quorumbeat import pacemaker`. docs/how-to/migrate/heartbeat.md has the corosync.conf that it needs",
+      "and use `quorumbeat import pacemaker corosync.conf cib.xml`. docs/how-to/migrate/heartbeat.md has the corosync.conf that it needs",
   )
 }
 
