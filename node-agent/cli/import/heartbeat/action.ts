@@ -1,9 +1,11 @@
 /** `quorumbeat import heartbeat`. */
 import { readdirSync, readlinkSync } from "node:fs"
+import { hostname } from "node:os"
 import { dirname, join } from "node:path"
 import { tryOr } from "../../../../protocol/result.ts"
 import { action } from "../../command-line/description.ts"
 import { readInputLeniently } from "../../input.ts"
+import { BlockDevices } from "../pacemaker/block-devices.ts"
 import type { Input } from "../pacemaker/translate.ts"
 import { importOptions, ofNode, runImport } from "../report.ts"
 import type { Scripts } from "./resources.ts"
@@ -27,6 +29,7 @@ resource.d beside HARESOURCES. authkeys is not read. \`quorumbeat import --help\
       haCf: inputOf(haCf),
       second: second && { node: second[0], ...inputOf(second[1]) },
       haresources: () => inputOf(haresources),
+      devices: new BlockDevices(hostname()),
       scripts: scriptsIn(join(dirname(haresources), "resource.d")),
     }
     const stop = "systemctl disable --now heartbeat"

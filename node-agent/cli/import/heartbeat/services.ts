@@ -15,6 +15,7 @@ import {
   withoutReview,
 } from "../draft.ts"
 import { draftText } from "../draft-text.ts"
+import type { BlockDevices } from "../pacemaker/block-devices.ts"
 import { drbdDevice } from "../pacemaker/proof.ts"
 import { withinLimit } from "../pacemaker/services.ts"
 import { errorOf } from "../pacemaker/translate.ts"
@@ -28,6 +29,8 @@ export interface Surroundings {
   readonly draft: Draft
   readonly hosts: readonly Host[]
   readonly scripts: Scripts
+  /** Undefined if this machine is not one of the nodes. */
+  readonly local: BlockDevices | undefined
   /** Keys of each service. */
   readonly placement: Table
   /** Whether a device or an operator confirms the loss of each node. */
@@ -41,7 +44,7 @@ export function servicesOf(
   groups: readonly Group[],
   surroundings: Surroundings,
 ): { readonly services: readonly DraftService[]; readonly ledger: readonly LedgerEntry[] } {
-  const { draft, hosts, scripts, placement, isFenced } = surroundings
+  const { draft, hosts, scripts, local, placement, isFenced } = surroundings
   const machineProof = isFenced ? "operator" : "watchdog"
   const names = new Names()
   const earlier = new Map<Group, DraftService | undefined>()
@@ -72,7 +75,7 @@ export function servicesOf(
     })
     const errorWith = (added: DraftService): string | undefined =>
       errorOf(draftText({ ...draft, services: [...services, added] }))
-    const isGated = isGateEnough(members) && errorWith(withProof("gate")) === undefined
+    const isGated = isGateEnough(members, local) && errorWith(withProof("gate")) === undefined
     const service = withProof(isGated ? "gate" : machineProof)
     const refusal = parts.some(({ remark }) => remark.verdict === "refused")
       ? "one of its resources is refused"
@@ -83,7 +86,7 @@ export function servicesOf(
       remarkOf("kept", `service ${name}, which prefers ${preferred.name}`),
       failedStart,
       ...ties.remarks,
-      ...storageRemarks(members, service),
+      ...storageRemarks(members, service, local),
     ]
     for (const remark of refusal === undefined ? accepted : [remarkOf("refused", refusal)])
       ledger.push({ ...remark, file, line, setting: `group ${name}` })
@@ -142,22 +145,27 @@ function hasAddress(members: readonly Member[]): boolean {
 /** The gate does not cover the guests' own addresses. */
 const hypervisors = /^(xen|libvirt|qemu|kvm|lx[cd]|(open)?vz|vserver|vmware|vbox)/i
 
-function isGateEnough(members: readonly Member[]): boolean {
+function isGateEnough(members: readonly Member[], local: BlockDevices | undefined): boolean {
   if (!hasAddress(members)) return false
   if (!members.some(({ script }) => isDrbd(script))) return !members.some(isProgram)
-  return !members.some((member) => mayUseOtherStorage(member) || hypervisors.test(member.script))
+  return !mayUseOtherStorage(members, local) && !members.some(({ script }) => hypervisors.test(script))
 }
 
-function mayUseOtherStorage(member: Member): boolean {
-  const {
-    script,
-    values: [device = "", , , options = ""],
-  } = member
-  if (script !== "Filesystem") return isDisk(member) && !isDrbd(script)
-  return !drbdDevice.test(device) && !options.split(",").includes("bind")
+function mayUseOtherStorage(members: readonly Member[], local: BlockDevices | undefined): boolean {
+  const resource = members.find(({ script }) => isDrbd(script))?.values[0] ?? ""
+  return members.filter(isDisk).some(({ script, values: [device = "", , , options = ""] }) => {
+    if (script === "LVM") return !local?.isVolumeGroupOn(device, resource)
+    if (script !== "Filesystem") return !isDrbd(script)
+    const isOnDrbd = drbdDevice.test(device) || local?.isDeviceOn(device, resource)
+    return !isOnDrbd && !options.split(",").includes("bind")
+  })
 }
 
-function storageRemarks(members: readonly Member[], { keys }: DraftService): readonly Remark[] {
+function storageRemarks(
+  members: readonly Member[],
+  { keys }: DraftService,
+  local: BlockDevices | undefined,
+): readonly Remark[] {
   if (!keys.replicas || !hasAddress(members)) return []
   if (keys.proof === "gate")
     return [
@@ -167,9 +175,9 @@ function storageRemarks(members: readonly Member[], { keys }: DraftService): rea
       ),
     ]
   const reason =
-    "fenced like a service on a shared disk, because haresources does not show that its storage is on DRBD. If " +
-    '`lsblk --inverse` on the primary shows all of it on this DRBD device, proof = "gate" is enough and fails over faster'
-  return members.some(mayUseOtherStorage) ? [remarkOf("changed", reason)] : []
+    "fenced like a service on a shared disk, because this machine does not show that its storage is on DRBD. " +
+    "If it is, import again on the node that runs the group. It then gets the gate, which fails over faster"
+  return mayUseOtherStorage(members, local) ? [remarkOf("changed", reason)] : []
 }
 
 /** The agent stops what it finds running on a standby, so two services would stop each other's program. */

@@ -14,6 +14,7 @@ import {
   withoutReview,
 } from "../draft.ts"
 import { draftText } from "../draft-text.ts"
+import type { BlockDevices } from "../pacemaker/block-devices.ts"
 import { errorOf, type Input } from "../pacemaker/translate.ts"
 import { truthOf } from "../pacemaker/values.ts"
 import { toleranceFor } from "../profile.ts"
@@ -32,6 +33,8 @@ export interface HeartbeatFiles {
   /** Read only if Pacemaker is off, because the file need not exist otherwise. */
   haresources(): Input
   readonly scripts: Scripts
+  /** Those of this machine. */
+  readonly devices?: BlockDevices
 }
 
 /** Heartbeat's, in ms. */
@@ -64,6 +67,7 @@ export function translateHeartbeat(files: HeartbeatFiles, links: GivenLinks): Im
     draft,
     hosts,
     scripts: files.scripts,
+    local: hosts.some(({ uname }) => files.devices?.areOf(uname)) ? files.devices : undefined,
     placement,
     isFenced,
   })

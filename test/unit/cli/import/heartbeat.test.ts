@@ -5,6 +5,7 @@ import {
   type HeartbeatFiles,
   translateHeartbeat,
 } from "../../../../node-agent/cli/import/heartbeat/translate.ts"
+import { BlockDevices } from "../../../../node-agent/cli/import/pacemaker/block-devices.ts"
 import { toleratedPause } from "../../../../node-agent/cli/import/profile.ts"
 import { readEditedText } from "../../../../node-agent/host/files/toml-file.ts"
 import { valid } from "../../../../node-agent/host/output.ts"
@@ -167,6 +168,18 @@ describe("haresources", () => {
     ["/dev/drbdpool/lv", "watchdog"],
   ])("fences DRBD and a mount of %s by the %s", (device, proof) => {
     expect(servicesOf(`a ${address} drbddisk::r0 Filesystem::${device}::/srv`)[0]?.keys.proof).toBe(proof)
+  })
+
+  it.each([
+    ["a", "r0", "gate"],
+    ["a", "r1", "watchdog"],
+    ["laptop", "r0", "watchdog"],
+  ])("on %s, fences drbddisk::%s and a volume group on r0 by the %s", (host, disk, proof) => {
+    const devices = new BlockDevices(host)
+    devices.isVolumeGroupOn = (group, resource) => group === "vg" && resource === "r0"
+    devices.isDeviceOn = (device, resource) => device === "/dev/vg/lv" && resource === "r0"
+    const line = `a drbddisk::${disk} LVM::vg Filesystem::/dev/vg/lv::/srv ${address}`
+    expect(servicesOf(line, { devices })[0]?.keys.proof).toBe(proof)
   })
 
   it("looks for scripts in resource.d first, and keeps their arguments as text", () => {
