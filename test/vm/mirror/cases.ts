@@ -2,6 +2,7 @@
 
 import { measureCommits, measureFailovers, measurePacemaker } from "./benchmark.ts"
 import { conditions, removeCondition } from "./conditions.ts"
+import { runImportedVolumes } from "./imported-volumes.ts"
 import type { Lab } from "./lab.ts"
 import { carryOut, tasks } from "./lifecycle.ts"
 import { revertOwnDevice, runOwnDevice } from "./own-device.ts"
@@ -25,6 +26,7 @@ export type Case =
     }
 
 export const mirrorCases: Readonly<Record<string, Case>> = {
+  "drbd/imported": { kind: "pair", run: (lab, { say }) => runImportedVolumes(lab, say) },
   drbd: { kind: "pair", run: (lab, { say }) => runOwnDevice(lab, say) },
   "drbd/reverted": { kind: "pair", run: (lab, { say }) => revertOwnDevice(lab, say) },
   "mirror/sqlite": { kind: "pair", run: mirrorSqlite },

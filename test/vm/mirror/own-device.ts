@@ -41,8 +41,8 @@ export async function runOwnDevice(lab: Lab, say: Say): Promise<void> {
   }
 }
 
-async function prepare(lab: Lab): Promise<void> {
-  const { a1 } = lab
+/** Leaves the device empty and down. */
+export async function createDevice(lab: Lab): Promise<void> {
   await lab.onBoth(async (guest) => {
     await installUnit(guest)
     // An emulated machine may need more than half a second to answer DRBD's ping.
@@ -55,6 +55,11 @@ async function prepare(lab: Lab): Promise<void> {
       { input },
     )
   })
+}
+
+async function prepare(lab: Lab): Promise<void> {
+  const { a1 } = lab
+  await createDevice(lab)
   const fill = `mount /dev/drbd0 /mnt && /lab/writer prepare /mnt && umount /mnt`
   await a1.run(onOne.replace("&& drbdadm down", `&& ${fill} && drbdadm down`))
   const next = `awk '/^version/ { $3 += 1 } 1' /etc/quorumbeat/cluster.toml >/srv/next.toml`
@@ -72,7 +77,7 @@ async function checkCommonSection(guest: Guest): Promise<void> {
 }
 
 /** Waits until the pair is healthy, and checks the data. Returns the primary. */
-async function settled(lab: Lab, ledger: Ledger): Promise<Guest> {
+export async function settled(lab: Lab, ledger: Ledger): Promise<Guest> {
   await ledger.verify(await ledger.served())
   await lab.onBoth((guest) =>
     guest.until("is in sync", "grep -q 'ro:[A-Za-z/]*Primary.* ds:UpToDate/UpToDate' /proc/drbd"),
@@ -98,18 +103,16 @@ async function staysSecondary(guest: Guest): Promise<void> {
   await guest.run("! grep ro:Primary /proc/drbd")
 }
 
+export async function cutOffPrimary({ ledger, primary, standby }: Scene): Promise<void> {
+  await primary.setCable("silent")
+  await ledger.served(standby)
+  await primary.until("has stopped", "! grep -q ro:Primary /proc/drbd")
+  await primary.setCable("plugged")
+}
+
 /** By what each one shows. */
 const steps: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
-  async "a primary that was cut off has acknowledged nothing more, and has rejoined"({
-    ledger,
-    primary,
-    standby,
-  }) {
-    await primary.setCable("silent")
-    await ledger.served(standby)
-    await primary.until("has stopped", "! grep -q ro:Primary /proc/drbd")
-    await primary.setCable("plugged")
-  },
+  "a primary that was cut off has acknowledged nothing more, and has rejoined": cutOffPrimary,
 
   async "a standby has caught up by itself after its primary was restarted alone"({
     ledger,
