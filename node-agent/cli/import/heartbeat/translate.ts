@@ -1,8 +1,6 @@
 /** Makes the draft and the ledger from the texts of ha.cf and haresources. Does no I/O. */
 import { profiles } from "../../../../protocol/configuration/profiles.ts"
 import { isSpareText } from "../../../../protocol/configuration/spare-links.ts"
-import { millis } from "../../../../protocol/units.ts"
-import { resetSurelyAfter } from "../../../../protocol/watchdog.ts"
 import { usageFailure } from "../../../host/output.ts"
 import { watchdogSeconds } from "../../config/text/service-text.ts"
 import {
@@ -57,7 +55,7 @@ export function translateHeartbeat(files: HeartbeatFiles, links: GivenLinks): Im
     haCf,
     deadtime,
   )
-  const { lease, rho } = profiles[timed.profile === undefined ? "industrial" : "relaxed"]
+  const { lease } = profiles[timed.profile === undefined ? "industrial" : "relaxed"]
   const seconds = watchdogSeconds(timed.timings?.lease_ms ?? lease)
   const watchdogs = watchdogKeys(haCf, hosts, seconds)
   const draft = { ...timed, nodes: nodes.map((node, index) => ({ ...node, keys: watchdogs[index] ?? {} })) }
@@ -71,12 +69,6 @@ export function translateHeartbeat(files: HeartbeatFiles, links: GivenLinks): Im
     placement,
     isFenced,
   })
-  if (services.some(({ keys }) => keys.proof === "watchdog")) {
-    const wait = Math.ceil(resetSurelyAfter(millis(seconds * 1_000), rho) / 1_000)
-    haCf.questions.push(
-      `with these timings, a service with proof = "watchdog" waits ${wait} s for the reset of a lost node. To shorten that, add fence devices, or import a copy of ha.cf with a lower deadtime.`,
-    )
-  }
   const entries = [...haCf.entries(), ...ledger]
   return {
     draft: { ...draft, services, questions: [...haCf.questions, ...reviewsOf(entries)] },
