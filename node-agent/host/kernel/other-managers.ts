@@ -23,12 +23,12 @@ export function otherManagers(): Result<readonly string[], string> {
 }
 
 /** Processes that its scripts have left inherit Heartbeat's socket, and keep it open after a clean exit. */
-function hasHeartbeatExited(): boolean {
+export function hasHeartbeatExited(root = ""): boolean {
   // An agent in a container may see the socket, but not these files.
-  if (!existsSync("/run/heartbeat")) return false
-  if (!existsSync("/run/heartbeat.pid")) return true
-  const pid = Number.parseInt(readFileSync("/run/heartbeat.pid", "latin1"), 10)
-  return pid > 0 && !existsSync(`/proc/${pid}`)
+  if (!existsSync(`${root}/run/heartbeat`)) return false
+  if (!existsSync(`${root}/run/heartbeat.pid`)) return true
+  const pid = Number.parseInt(readFileSync(`${root}/run/heartbeat.pid`, "latin1"), 10)
+  return pid > 0 && !existsSync(`${root}/proc/${pid}`)
 }
 
 function sockets(family: "raw" | "raw6" | "unix"): string {
