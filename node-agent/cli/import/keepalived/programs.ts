@@ -36,7 +36,7 @@ const argumentMax = 1_024
 /** Leaves room for the words that choose a user, negate the result or name the state. */
 const wordsMax = bounds.arguments - 16
 
-/** Undefined if it is refused, or keepalived does not run it. `secrets` are values that must not be copied. */
+/** Undefined if it is refused, or keepalived does not run it. `secrets` must not be copied. */
 export function programOf(
   statement: Statement,
   secrets: readonly string[],
