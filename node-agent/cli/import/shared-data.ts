@@ -4,9 +4,13 @@
  */
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { profiles } from "../../../protocol/configuration/profiles.ts"
+import { millis } from "../../../protocol/units.ts"
+import { resetSurelyAfter } from "../../../protocol/watchdog.ts"
 import { errorText, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
 import { usageFailure } from "../../host/output.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
+import { watchdogSeconds } from "../config/text/service-text.ts"
 import { hasTerminal } from "../operator/action.ts"
 import { askYesOrNo, sharedDataQuestion } from "../operator/watchdog-risk.ts"
 import type { Draft } from "./draft.ts"
@@ -47,7 +51,21 @@ export async function withFencing(
       questions.push(
         `the gate does not fence ${name}, so a master always calls its BACKUP script first, which must exit with 0. keepalived ignored the status, but now a failure resets the node.`,
       )
-  return { ...draft, questions }
+  return { ...draft, questions: [...questions, ...slowWatchdogs(draft, config)] }
+}
+
+/** A watchdog's timeout grows with the lease, and a failover waits for several timeouts (SPEC WD5). */
+function slowWatchdogs({ services, timings }: Draft, config: ClusterConfig): readonly string[] {
+  const names = services.filter(({ keys }) => keys.proof === "watchdog").map(({ name }) => name)
+  if (timings === undefined || names.length === 0) return []
+  const waitWith = (timeout: number): number =>
+    Math.ceil(resetSurelyAfter(millis(timeout), config.timings.rho) / 1_000)
+  const longest = Math.max(...config.nodes.map(({ watchdog }) => watchdog?.timeout ?? 0))
+  const usual = watchdogSeconds(profiles.industrial.lease)
+  return [
+    `with these timings, a failover of ${names.join(", ")} waits a further ${waitWith(longest)} s for the watchdog. ` +
+      `A fence device avoids that wait. With the default profile and timeout_s = ${usual} for each watchdog, it is ${waitWith(usual * 1_000)} s.`,
+  ]
 }
 
 /** By service. The answer without a name is for all other services. */
