@@ -225,6 +225,18 @@ test("[CK5] an earlier preferred check outweighs a later one", () => {
   expect(starts(world)).toEqual([1, 3])
 })
 
+test("[CK7] a rare check that passes everywhere does not keep a service down after a move", () => {
+  const config = calmConfigOf("1x2", {
+    check: [check[0], { ...check[1], interval_ms: 600_000 }],
+    service: [service(ledger, { ...selfLease, require: ["proxy", "uplink"], failback_after_s: 1 })],
+  })
+  const world = new World(config, { seed: 1 })
+  world.start()
+  world.run(ample)
+  become(world, "fails", [1])
+  expect(starts(world)).toEqual([1, 2])
+})
+
 test("[CK8] a service does not return to the operator's node just because all nodes fail", () => {
   const world = formed(prefer)
   answerTo(world, { kind: "service-move", service: ledger, to: nodeId(1) })

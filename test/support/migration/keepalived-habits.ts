@@ -52,9 +52,7 @@ export const habits: Readonly<Record<string, Habit>> = {
   "per-node": { lines: tracks("own"), holders: "12-21" },
   reverse: { lines: tracks("sick weight 0 reverse"), holders: required },
   ignored: { lines: tracks("late", "shell", "unclosed"), holders: stays },
-  patient: { lines: tracks("fall", "stopper", "words"), holders: stays },
-  // With a failback, a move in the first interval of a membership would wait for its end (SPEC CK7).
-  seldom: { lines: `nopreempt\n${tracks("interval")}`, holders: stays },
+  patient: { lines: tracks("fall", "stopper", "words", "interval"), holders: stays },
   timeout: { lines: tracks("timeout"), holders: required },
   rise: { lines: tracks("rise"), holders: "22222" },
   carrier: { lines: block("track_interface", "eth0", "up0"), holders: required },

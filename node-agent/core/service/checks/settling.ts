@@ -40,8 +40,12 @@ function reasonsToLeave(node: ServiceState, candidacy: Candidacy): readonly Time
 /** Begins with the membership, or when the first member passes all required checks. */
 function startable(node: ServiceState, { service, view }: Candidacy): TimedCondition | undefined {
   const passes = (member: NodeId) => unpassedOn(view, member, service.require) === undefined
-  if (!membersOf({ service, view }).some(passes)) return undefined
-  return { what: `checks:${service.name}`, wait: settleTime(node.config, checksOf(service)) }
+  const members = membersOf({ service, view })
+  if (!members.some(passes)) return undefined
+  const awaited = checksOf(service).filter((check) =>
+    members.some((member) => !passesOn(view, member, check)),
+  )
+  return { what: `checks:${service.name}`, wait: settleTime(node.config, awaited) }
 }
 
 /** Whether a result that may be about to arrive would put the service on another node than `target`. */
