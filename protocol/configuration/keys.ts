@@ -31,7 +31,7 @@ import {
   withDefault,
   withOmittedDefault,
 } from "./schema.ts"
-import { serviceKeys } from "./services.ts"
+import { additionOfClones, serviceKeys } from "./services.ts"
 import {
   address,
   argument,
@@ -410,7 +410,10 @@ export const fileOf = (kinds: Kinds) =>
     ),
     services: withDefault(
       "service",
-      tables("[[service]]", { min: 0, max: bounds.services }, shape(serviceKeys(kinds))),
+      {
+        ...tables("[[service]]", { min: 0, max: bounds.services }, shape(serviceKeys(kinds))),
+        addition: additionOfClones,
+      },
       [],
       "Services that the cluster runs.",
     ),

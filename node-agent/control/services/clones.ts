@@ -3,10 +3,12 @@
  * whether they should run. This file restarts them after a failure and reports their state to the core.
  */
 import { canonicalJson } from "../../../protocol/canonical.ts"
+import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { CloneConfig, ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { endings } from "../../../protocol/public-phrases.ts"
-import { after, elapsed, millis, type ServiceName } from "../../../protocol/units.ts"
+import { type AdjustedInstant, after, elapsed, millis, type ServiceName } from "../../../protocol/units.ts"
 import type { CloneOrder } from "../../core/step/effects.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import type { Leftover } from "../../host/programs/leftovers.ts"
@@ -26,6 +28,10 @@ const waitMax = 60_000
 
 /** The backoff is reset once a clone has run for this long. */
 const stableAfter = 60_000
+
+/** A clone gets at most this many restarts in place within this time in ms. */
+const repeatsMax = 2
+const repeatedWithin = 300_000
 
 /** A clone needs no right to start. Only the timeouts of its resources apply. */
 const startWithin = millis(3_600_000)
@@ -128,6 +134,10 @@ class CloneKeeper {
   readonly place = { index: 0, count: 0 }
   readonly #emit: (event: ControlEvent) => void
   readonly #isNeeded: () => boolean
+  readonly #resources: CloneConfig["resources"]
+  readonly #log: RunnersOptions["log"]
+  /** When checks have found a resource failed. */
+  #failures: readonly AdjustedInstant[] = []
   #order: CloneOrder | undefined
   #state: State = "unknown"
   /** The failed resource of a running clone. */
@@ -147,6 +157,8 @@ class CloneKeeper {
   ) {
     this.#isNeeded = isNeeded
     this.#name = clone.name
+    this.#resources = clone.resources
+    this.#log = log
     this.#emit = emit
     this.#runtimeDirectory = runtimeDirectory
     this.#createRunner = () =>
@@ -223,6 +235,7 @@ class CloneKeeper {
         return this.#state === "stopped" ? this.#stop("started by hand") : undefined
       case "service-died":
         if (this.#state !== "running") return
+        if (this.#restartsInPlace(event.resource, reason)) return
         this.#failed = event.resource
         return this.#enter("failed", reason)
       case "service-start-failed":
@@ -235,6 +248,23 @@ class CloneKeeper {
         this.#startedAt = monotonicNow()
         return this.#withBackoff(() => this.#runner?.stop(this.#operation))
     }
+  }
+
+  /**
+   * Restarts a resource without a report, so that the services which follow the clone stay (SPEC S29.5). A
+   * resource that fails again soon is reported, because it would otherwise look healthy while it crashes.
+   */
+  #restartsInPlace(resource: string, reason: string): boolean {
+    const now = monotonicNow()
+    const { restartLimit = 0 } = this.#resources.find(({ name }) => name === resource) ?? {}
+    const recent = this.#failures.filter((at) => elapsed(at, now) < defaults.failureTimeout)
+    const isRepeated = recent.filter((at) => elapsed(at, now) < repeatedWithin).length >= repeatsMax
+    this.#failures = [...recent, now].slice(-bounds.failures)
+    if (this.#order !== "run" || recent.length >= restartLimit || isRepeated) return false
+    this.#log("warn", "service-restarting", { service: this.#name, from: resource, reason })
+    this.#state = "failed"
+    this.#start(resource)
+    return true
   }
 
   #enter(state: State, reason = ""): void {

@@ -158,8 +158,8 @@ function checkWatchdogs(draft: Draft, { table, proof, nodes, ticket }: ServiceDr
  * The restart limit must be reached before the migration threshold, or the service would be restarted on a
  * node that it has to leave.
  */
-function checkRestarts({ migrationThreshold, resources }: ServiceDraft): void {
-  if (migrationThreshold === undefined) return
+function checkRestarts({ clone, migrationThreshold, resources }: ServiceDraft): void {
+  if (clone === true || migrationThreshold === undefined) return
   for (const { table, restartLimit } of resources) {
     if (restartLimit === undefined || restartLimit < migrationThreshold) continue
     const figures = `${restartLimit} < ${migrationThreshold} is false`

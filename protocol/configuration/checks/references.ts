@@ -74,7 +74,11 @@ export function checkReferences(draft: Draft): void {
     const others = services.filter((name) => name !== service.name)
     const single = others.filter((name) => !clones.includes(name))
     checkNames(service.table, "anti_affinity", service.antiAffinity, single)
-    checkNames(service.table, "after", service.after, single)
+    // A clone has no single start to wait for, except on the service's own node (SPEC S38.4).
+    const awaitable = others.filter(
+      (name) => single.includes(name) || service.onlyWith?.some((each) => each === name),
+    )
+    checkNames(service.table, "after", service.after, single.length === 0 ? single : awaitable)
     checkNames(service.table, "only_with", service.onlyWith, others)
     checkChecks(service, draft.checks)
     for (const resource of service.resources) {

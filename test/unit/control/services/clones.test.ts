@@ -3,6 +3,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, onTestFinished, test } from "vitest"
 import type { ControlEvent } from "../../../../node-agent/control/messages.ts"
+import { readActivation } from "../../../../node-agent/control/services/activation-file.ts"
 import { Clones } from "../../../../node-agent/control/services/clones.ts"
 import { serviceName } from "../../../../protocol/units.ts"
 import { clusterConfig, eventually, temporaryDirectory } from "../fixtures.ts"
@@ -10,11 +11,11 @@ import { clusterConfig, eventually, temporaryDirectory } from "../fixtures.ts"
 const proxy = serviceName("proxy")
 
 /** A clone of two resources, each of which runs while its file exists. */
-function clonesOf() {
+function clonesOf(keys = {}) {
   const directory = temporaryDirectory()
   const shell = (script: string) => ["/bin/sh", "-c", `cd ${directory}; ${script}`]
   const resource = (name: string) => ({
-    ...{ kind: "command", name, monitor_interval_ms: 100 },
+    ...{ kind: "command", name, monitor_interval_ms: 100, ...keys },
     start: shell(`echo start ${name} >> notes; touch ${name}`),
     stop: shell(`echo stop ${name} >> notes; test ! -e stuck && rm -f ${name}`),
     monitor: shell(`test -e ${name} || exit 7`),
@@ -61,6 +62,25 @@ test("[S29] runs when the core wants it, and restarts what failed immediately", 
   await eventually(() => notes().length === 6)
   expect(told.at(-1)).toBe("in standby")
   expect(notes().slice(4)).toEqual(["stop two", "stop one"])
+})
+
+test.each([
+  [1, 1],
+  [999, 2],
+])("[S29] with restart_limit = %i, %i failures in a row move no other service", async (limit, quiet) => {
+  const { directory, clones, told, notes } = clonesOf({ restart_limit: limit })
+  clones.start([])
+  clones.keep(proxy, "run")
+  await eventually(() => told.at(-1) === "runs")
+  for (let failures = 1; failures <= quiet + 1; failures += 1) {
+    expect(told).toEqual(["not running", "runs"])
+    await eventually(
+      () => existsSync(join(directory, "two")) && readActivation(directory, proxy)?.phase === "running",
+    )
+    rmSync(join(directory, "two"))
+    await eventually(() => notes().length === 2 + 2 * failures)
+  }
+  expect(told[2]).toBe("two: not running")
 })
 
 test("[S29] [S34] a clone whose stop fails says so, and keeps its earlier resources", async () => {

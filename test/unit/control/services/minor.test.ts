@@ -9,7 +9,7 @@ import {
 } from "../../../../node-agent/control/services/minor/failures.ts"
 import type { CommandResource } from "../../../../node-agent/resources/command/description.ts"
 import type { NodeStatus } from "../../../../node-agent/status/report/status.ts"
-import { type AdjustedInstant, millis } from "../../../../protocol/units.ts"
+import { after, elapsed, millis } from "../../../../protocol/units.ts"
 import {
   clusterConfig,
   eventually,
@@ -188,15 +188,15 @@ it("[MR6] a standby forgets the failure after failure_timeout_s", async () => {
 it("[MR3] [MR4] the pauses grow to a minute, and a resource that keeps crashing stays an impairment", () => {
   const config = shellResource("stats", { start: "true", stop: "true", monitor: "true" }, optional)
   let failures: Failures | undefined
-  let at = 0 as AdjustedInstant
+  let at = inMilliseconds(0)
   const seen = Array.from({ length: 7 }, () => {
     failures = withFailure(failures, { foundBy: "check", reason: "", at }, config, millis(3_600_000))
-    const pause = (failures.retryAt ?? at) - at
-    at = (at + pause + 2_000) as AdjustedInstant
+    const pause = Math.round(elapsed(at, failures.retryAt ?? at))
+    at = after(at, millis(pause + 2_000))
     return `${pause / 1_000}${keepsFailing(failures, at) ? "!" : ""}`
   })
   expect(seen).toEqual(["0", "5", "10!", "20!", "40!", "60!", "60!"])
-  expect(failures && keepsFailing(failures, (at + 120_000) as AdjustedInstant)).toBe(false)
+  expect(failures && keepsFailing(failures, after(at, millis(120_000)))).toBe(false)
 })
 
 const unit = (name: string, keys = {}) => ({ kind: "systemd", name, unit: `${name}.service`, ...keys })

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest"
 import { noteArrival, onLinkFrame } from "../../../../node-agent/core/link/links.ts"
-import { type LinkId, millis, nodeId } from "../../../../protocol/units.ts"
+import { millis, nodeId } from "../../../../protocol/units.ts"
 import { node } from "../../../support/config-builder.ts"
 import { configOf } from "../../../support/layouts.ts"
 import { at, startedNode, stepAt } from "../node-builder.ts"
@@ -8,7 +8,7 @@ import { at, startedNode, stepAt } from "../node-builder.ts"
 test("[LN5] frames that were sent before a serial port was open do not count as lost", () => {
   const nodes = [1, 2].map((id) => node(id, "north", { links: [`10.0.0.${id}`, "serial:/dev/ttyS0"] }))
   const step = stepAt(startedNode(configOf("1x2", { node: nodes })), 1_000)
-  const serial = 1 as LinkId
+  const serial = 1
   const link = step.node.links.peers.get(nodeId(2))?.links[serial]
   if (link === undefined) throw new Error("no serial link")
   const arrives = (id: number, sent: number) => {

@@ -1,5 +1,6 @@
 /** SPEC C14, C15, S10, S18, S19: the keys that decide where a service runs. */
 import { describe, expect, test } from "vitest"
+import { additionOfClones } from "../../../../protocol/configuration/services.ts"
 import {
   accepted,
   errorsOf,
@@ -105,11 +106,19 @@ describe("services apart, and back", () => {
       error: "found archive, which anti_affinity keeps apart from this service [C19]",
     },
     { ledger: { only_with: ["archive"], after: ["archive"] }, error: "" },
+    { ledger: { only_with: ["proxy"], after: ["proxy"] }, error: "" },
   ])("[C19] $ledger beside a clone with $proxy: $error", ({ ledger, proxy = {}, error }) => {
     const all = [service("ledger", ledger), service("archive"), service("proxy", { clone: true, ...proxy })]
     const [first] = errorsOf(parse({ ...oneSite(), service: all }))
     expect(first?.message ?? "").toContain(error)
     if (error === "") expect(first).toBeUndefined()
+  })
+
+  test("[C19] uses of clones that 0.4.0 refuses need protocol version 6, and no others", () => {
+    const proxy = { name: "proxy", clone: true, resource: [{}] }
+    const web = { name: "web", after: ["proxy"], resource: [{ restart_limit: 1 }] }
+    const files = [[proxy, web], [proxy, web, { name: "mail" }], [{ ...proxy, resource: web.resource }]]
+    expect(files.map((services) => additionOfClones(services)?.since)).toEqual([undefined, 6, 6])
   })
 
   test("[C2] failback_after_s is a whole number of seconds, at least one", () => {
