@@ -67,7 +67,8 @@ async function course(group: LoggedGroup, product: Product) {
   }
   const crash = async (broken: (node: string) => readonly string[]): Promise<void> => {
     for (const [name, { fault = "exit 1" }] of cases) {
-      const node = nodeOf(`${name}_f`) ?? "a"
+      const beside = nodeOf(`${name}_x`)
+      const node = (placed.running().includes(`${name}_f.${beside}`) ? beside : nodeOf(`${name}_f`)) ?? "a"
       for (const each of broken(node)) placed.breakStart(`${name}_f`, each, fault)
       placed.crash(`${name}_f`, node)
     }

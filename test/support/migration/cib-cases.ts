@@ -362,6 +362,37 @@ export const cibCases: Readonly<Record<string, CibCase>> = {
     services: {},
     refused: /a rule can only test/,
   },
+  "an ethmonitor in a group, which no rule reads": {
+    resources: group("front", ocf("nic", "ethmonitor", { interface: "eth1" }), ip),
+    services: { front: { order: ["ip"] } },
+  },
+  "a clone restarts in place, unless it has a disk": {
+    resources: [clone("proxies", unit("proxy")), clone("mounts", mount("nas:/home"))],
+    services: {
+      proxy: { resources: [{ restart_limit: 999 }] },
+      mount: { resources: [{ restart_limit: undefined }] },
+    },
+  },
+  "a helper neither names its service nor keeps it off a node": {
+    resources: [ip, unit("helper"), unit("web")],
+    constraints: [
+      colocation("helper", "ip", { influence: "false" }),
+      colocation("web", "ip"),
+      location("helper", "c", "-INFINITY"),
+    ],
+    services: {
+      web: { nodes: ["a", "b", "c"], resources: [{ name: "ip" }, { name: "web" }, { nodes: ["a", "b"] }] },
+    },
+  },
+  "one service runs with a clone, and another only starts after it": {
+    resources: [clone("proxies", unit("proxy")), ip, unit("x")],
+    constraints: [colocation("ip", "proxies"), order("proxies", "x")],
+    services: {
+      proxy: {},
+      ip: { only_with: ["proxy"], after: ["proxy"] },
+      x: { only_with: ["proxy"], after: ["proxy"] },
+    },
+  },
   ethmonitor: {
     resources: [clone("link", ocf("nic", "ethmonitor", { interface: "eth1" })), ip],
     constraints: [

@@ -122,6 +122,11 @@ export const placementCases: Readonly<Record<string, PlacementCase>> = {
     resources: [cloned(f, { "clone-max": "2", "clone-node-max": "1", "globally-unique": "false" })],
     outcomes: ["f1 f2", "f2", ""],
   },
+  "follows-clone": {
+    resources: [x, cloned(f)],
+    constraints: [colocation("@x", "@c")],
+    outcomes: ["f1 f2 x1", "f2 x2", ""],
+  },
   "clone-follows": { resources: [x, cloned(f)], constraints: follows("@c", "@x"), outcomes: moves },
   promotable: {
     resources: [

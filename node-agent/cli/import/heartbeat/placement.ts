@@ -1,6 +1,6 @@
 /** What moves all resource groups alike: `auto_failback`, and the ping nodes of ipfail. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
-import { inputFailure, Names, notNeeded, type Table } from "../draft.ts"
+import { inputFailure, Names, notNeeded, type Table, withoutReview } from "../draft.ts"
 import { clamp, truthOf } from "../pacemaker/values.ts"
 import { isPingTarget, pingKeys } from "../ping.ts"
 import type { Directive, HaCf } from "./ha-cf.ts"
@@ -83,7 +83,11 @@ function checksOf(haCf: HaCf, failback: Failback, deadtime: number): readonly Ta
     }
   }
   if (checks.size === 0) return []
-  haCf.note(haCf.all("deadping"), "kept", "`fall` of the checks")
+  haCf.note(
+    haCf.all("deadping"),
+    "changed",
+    withoutReview("`fall` of the checks, which wait a few seconds longer"),
+  )
   if (failback === "on")
     haCf.note(ipfail, "changed", "there is no failback while a ping node answers neither node")
   if (checks.size === 1) haCf.note(ipfail, "kept", "`prefer` in each service")

@@ -5,7 +5,7 @@
 import { basename, dirname } from "node:path"
 import { addressBytes, addressText, parseAddress } from "../../../../protocol/configuration/address.ts"
 import { replicatedDisk } from "../../../resources/ocf/description.ts"
-import { type Remark, remarkOf, type Table } from "../draft.ts"
+import { type Remark, remarkOf, type Table, withoutReview } from "../draft.ts"
 import { prefixOf, unitOf } from "../pacemaker/agents.ts"
 import { looksSecret } from "../pacemaker/values.ts"
 import { isAddress, type Member } from "./haresources.ts"
@@ -72,8 +72,10 @@ function addressOf({ values: [text = ""] }: Member): Translation {
   return {
     keys,
     remark: remarkOf(
-      differences.length === 0 ? "kept" : "changed",
-      [`virtual IP ${keys.address}`, ...differences].join(", "),
+      "changed",
+      differences.length === 0
+        ? withoutReview(`virtual IP ${keys.address}, which is now monitored and has no alias such as eth0:0`)
+        : [`virtual IP ${keys.address}`, ...differences].join(", "),
     ),
   }
 }

@@ -57,6 +57,10 @@ function addressOf(line: Statement, usual: string | undefined, notes: Notes): Ad
       )
     if (word === "dev" || withValue.includes(word)) at += 1
   }
+  if (network.host === "0.0.0.0") {
+    notes.add(line, "lost", "it adds no address; to keep watching the interface, name it in track_interface")
+    return undefined
+  }
   if (/^(127\.|169\.254\.|0\.|2(2[4-9]|[3-5]\d)\.|ff..:|::1?$)/.test(network.host))
     return notes.refuse(line, "a loopback, multicast or IPv4 link-local address cannot be a virtual IP")
   if (isLinkLocal(network.host) && device === undefined) return notes.refuse(line, "needs an interface")
@@ -72,71 +76,49 @@ export function networkOf(text: string): { readonly host: string; readonly prefi
   return host === undefined || prefix > bits ? undefined : { host, prefix }
 }
 
-const routeParameters: ReadonlyMap<string, string> = new Map(
-  Object.entries({
-    to: "destination",
-    via: "gateway",
-    gw: "gateway",
-    dev: "device",
-    src: "source",
-    table: "table",
-  }),
-)
-
 export function routesOf(instance: Statement, notes: Notes): readonly Table[] {
   for (const block of named(instance.children, "virtual_routes", "virtual_rules"))
     notes.add(block, "changed", "resources, so the service moves if one cannot be added")
   return [
-    ...linesOf(instance, "virtual_routes").map(
-      (line) => routeOf(line, notes) ?? ipCommand("route", line, notes),
-    ),
+    ...linesOf(instance, "virtual_routes").map((line) => ipCommand("route", line, notes)),
     ...linesOf(instance, "virtual_rules").map((line) => ipCommand("rule", line, notes)),
   ].filter((route) => route !== undefined)
 }
 
+/** keepalived's number for its routes. It keeps a stop from deleting an equal route of the machine. */
+const protocol = ["proto", "18"]
+/** The routes that `ip route show` finds by the same words. */
+const findable = /^((to|via|dev|src|table|metric) \S+ |default |[\da-f]*[.:][\da-f.:/]* )+$/i
+const ipWords = new Map(Object.entries({ gw: "via", default6: "::/0" }))
+
 /** keepalived has taken its syntax from ip(8). */
 function ipCommand(object: "route" | "rule", line: Statement, notes: Notes): Table | undefined {
-  const words = [line.keyword, ...line.values].filter((word) => word !== "no_track")
+  const words = [line.keyword, ...line.values]
+    .filter((word) => word !== "no_track")
+    .map((word) => ipWords.get(word) ?? word)
   if (words.length > 50 || words.some((word) => !/^\w[\w.:/-]{0,63}$|^::\/0$/.test(word) || word === "or"))
     return notes.refuse(line, `\`ip ${object}\` does not know this form; add it in notify_master`)
+  const isRoute = object === "route"
   const ip = `ip ${words.some((word) => word.includes(":")) ? "-6 " : ""}${object}`
   const run = (script: string): readonly string[] => [
     "/bin/sh",
     "-c",
     script,
     "sh",
-    ...words.map((word) => (word === "gw" ? "via" : word)),
+    ...(isRoute ? protocol : []),
+    ...words,
   ]
   // A stop must also succeed if the kernel has removed the route with its address.
   const remove = `${ip} delete "$@" 2>/dev/null`
-  notes.add(line, "changed", `added by \`ip ${object}\`, and not restored if another program removes it`)
+  const isChecked = isRoute && findable.test(`${words.join(" ")} `)
+  const fate = isChecked ? "restored by its check" : "not restored"
+  notes.add(line, "changed", `added by \`ip ${object}\`, and ${fate} if another program removes it`)
   return {
     kind: "command",
     name: object,
-    start: run(`${remove}; ${ip} add "$@"`),
+    // Like keepalived, `prepend` accepts that the machine has another route to the same network.
+    start: run(`${remove}; ${ip} ${isRoute ? "prepend" : "add"} "$@"`),
     stop: run(`${remove}; true`),
+    ...(isChecked && { monitor: run(`${ip} show "$@" 2>/dev/null | grep -q . || exit 7`), restart_limit: 2 }),
   }
-}
-
-/** Undefined if ocf:heartbeat:Route cannot express it. */
-function routeOf(line: Statement, notes: Notes): Table | undefined {
-  const words = [line.keyword, ...line.values].filter((word) => word !== "no_track")
-  const parameters: Record<string, string> = {}
-  for (let at = 0; at < words.length; at += 1) {
-    const key = routeParameters.get(words[at] ?? "")
-    if (key !== undefined) at += 1
-    const [name, value = ""] = [key ?? "destination", words[at]]
-    const isDefault = name === "destination" && /^default6?$/.test(value)
-    const isValid = ["device", "table"].includes(name)
-      ? /^\w[\w.-]*$/.test(value)
-      : networkOf(value) !== undefined
-    if (name in parameters || !(isValid || isDefault)) return undefined
-    parameters[name] = value
-  }
-  const { destination = "", gateway, device } = parameters
-  if (destination === "" || (gateway ?? device) === undefined) return undefined
-  if (destination.startsWith("default"))
-    parameters.destination = destination === "default6" || gateway?.includes(":") ? "::/0" : "0.0.0.0/0"
-  notes.add(line, "changed", "ocf:heartbeat:Route, from the package resource-agents")
-  return { kind: "ocf", name: "route", agent: "ocf:heartbeat:Route", parameters }
 }

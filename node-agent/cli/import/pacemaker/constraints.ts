@@ -56,7 +56,7 @@ export class Constraints {
     this.#cib = cib
     this.#resources = resources
     this.#nodes = nodes
-    this.#sensors = resources.primitives.filter(isSensor)
+    this.#sensors = resources.primitives.filter((each) => isSensor(each) && each.form === "clone")
     for (const element of cib.section("constraints")) this.#confineClone(element)
     for (const element of cib.section("constraints")) this.#read(element)
   }

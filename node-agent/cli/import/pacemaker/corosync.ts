@@ -205,10 +205,17 @@ function nodesOf(listed: readonly Listed[], cib: Cib, given: GivenLinks, port: n
 
 function matched(keys: Listed, members: readonly Element[]) {
   const [name, address, id] = ["name", "ring0_addr", "nodeid"].map((key) => keys.get(key)?.value)
+  const ids = id === undefined ? derivedIds(address ?? "") : [id]
   const element =
     members.find(({ attributes }) => attributes.uname === (name ?? address)) ??
-    members.find(({ attributes }) => name === undefined && attributes.id === id)
+    members.find(({ attributes }) => name === undefined && ids.includes(attributes.id ?? ""))
   return { keys, element, uname: name ?? element?.attributes.uname ?? address ?? `node${id ?? ""}` }
+}
+
+/** Without `nodeid`, Corosync 2 uses the IPv4 address as the id, and may clear its highest bit. */
+function derivedIds(address: string): readonly string[] {
+  const id = address.split(".").reduce((sum, byte) => 256 * sum + Number(byte), 0)
+  return [id, id % 2 ** 31].map(String)
 }
 
 function unlisted(element: Element) {

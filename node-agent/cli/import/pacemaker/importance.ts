@@ -44,24 +44,27 @@ export function arrange(
   const dependences = dependencesOf(listed, relations)
   cib.spend((listed.length * dependences.length) >> 4, cib.configuration)
   const required = requiredAmong(ordered, dependences)
-  const members = [
-    ...ordered.filter((member) => required.has(member)),
-    ...neededFirst(
-      ordered.filter((member) => !required.has(member)),
-      dependences,
-    ),
-  ]
   const influential = withDependents(
-    [...required, ...leadersAmong(members, dependences)],
+    [...required, ...leadersAmong(ordered, dependences)],
     dependences.filter(({ hasInfluence }) => hasInfluence),
   )
+  const others = ordered.filter((member) => !required.has(member))
+  const preferred = new Set(
+    others.filter(
+      (member) => evacuates(cib, member) || (influential.has(member) && !staysAfterFailure(source, member)),
+    ),
+  )
+  const members = [
+    ...ordered.filter((member) => required.has(member)),
+    // Resources start one at a time, so an optional one that hangs would delay those after it.
+    ...neededFirst([...preferred, ...others.filter((member) => !preferred.has(member))], dependences),
+  ]
   const minors = new Map<Primitive, Minor>()
   for (const member of members.slice(required.size)) {
     const needs = [...minors.keys()].filter((earlier) =>
       dependences.some(({ dependent, on }) => dependent === member && on === earlier),
     )
-    const moves = evacuates(cib, member) || (influential.has(member) && !staysAfterFailure(source, member))
-    minors.set(member, { importance: moves ? "preferred" : "optional", needs })
+    minors.set(member, { importance: preferred.has(member) ? "preferred" : "optional", needs })
   }
   const arrangement = { members, minors }
   noteRequired(cib, arrangement, dependences)

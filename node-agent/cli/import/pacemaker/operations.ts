@@ -120,9 +120,15 @@ export function timingKeys(
       ...take("monitor_interval_ms", interval, bounds.monitorInterval, interval?.element.tag !== "op"),
     ]
     if (operation === undefined) continue
-    ledger.note(operation.element, { kept: "operation" }, taken.join(", ") || "with the default timeout", [
-      primitive,
-    ])
+    const text = taken.join(", ") || "with the default timeout"
+    if (name === "monitor" && primitive.form === "promotable")
+      ledger.note(
+        operation.element,
+        "changed",
+        "a primary that fails two checks in a row hands over to a replica; Pacemaker restarted it after one",
+        [primitive],
+      )
+    else ledger.note(operation.element, { kept: "operation" }, text, [primitive])
     for (const [attribute, reason] of Object.entries(lostAttributes))
       ledger.noteAttribute(operation.element, attribute, "lost", reason)
     if (

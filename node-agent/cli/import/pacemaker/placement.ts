@@ -1,5 +1,7 @@
 /** The keys that say where and when a service runs, from locations and meta attributes. */
+
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
+import { storageByName } from "../../../../protocol/configuration/storage.ts"
 import { type Explanation, notNeeded, remarkOf, type Table, withoutReview } from "../draft.ts"
 import type { Cib, Settings } from "./cib.ts"
 import type { Location } from "./constraints.ts"
@@ -19,6 +21,8 @@ export interface SourceCluster {
 export interface Placement {
   /** In order of preference. */
   readonly nodes: readonly string[]
+  /** The minor resources that may run on only some of these nodes. */
+  readonly scopes?: ReadonlyMap<Primitive, readonly string[]>
   readonly keys: Table
   readonly questions: readonly string[]
 }
@@ -31,16 +35,27 @@ export function placementOf(
   stopped: ReadonlySet<Primitive>,
 ): Placement {
   const { cib, properties } = surroundings
-  const scores = nodeScores(surroundings, members, locations)
+  const required = members.filter((member) => !minors.has(member))
+  const scores = nodeScores(surroundings, required, locations)
   const nodes = [...scores.keys()]
   const spread = Math.max(...scores.values()) - Math.min(...scores.values())
   const isClone = members[0]?.form === "clone"
-  const isDefault = nodes.length === surroundings.nodes.length && (spread === 0 || isClone)
+  const isInOrder = spread === 0 && surroundings.nodes.every(({ name }, index) => name === nodes[index])
+  const isDefault = nodes.length === surroundings.nodes.length && (isInOrder || isClone)
   for (const { element, check } of locations)
     if (check === undefined)
       cib.ledger.note(element, "changed", withoutReview(`nodes = ${nodes.join(", ")}`), members)
+  const scopes = new Map<Primitive, readonly string[]>()
+  for (const [member, { needs }] of minors) {
+    const allowed = nodeScores(surroundings, [member], locations)
+    const own = nodes.filter(
+      (node) => allowed.has(node) && needs.every((needed) => scopes.get(needed)?.includes(node) ?? true),
+    )
+    if (own.length < nodes.length) scopes.set(member, own)
+  }
   for (const { element, members: named, scores: own, check } of locations) {
-    const excludes = check?.key === "require" || [...own.values()].some((score) => score < 0)
+    const excludes =
+      check?.key === "require" || [...own].some(([node, score]) => score < 0 && !nodes.includes(node))
     if (excludes && named.every((member) => minors.has(member)))
       cib.ledger.note(
         element,
@@ -74,7 +89,7 @@ export function placementOf(
   }
   const ids = idle.map(({ id }) => id).join(", ")
   const question = `${ids}: stopped or unmanaged in Pacemaker, so the whole service waits for \`quorumbeat service start SERVICE\`.`
-  return { nodes, keys, questions: idle.length > 0 ? [...questions, question] : questions }
+  return { nodes, scopes, keys, questions: idle.length > 0 ? [...questions, question] : questions }
 }
 
 /** For scores whose effect the operator may not expect. */
@@ -109,7 +124,9 @@ function nodeScores(
     return scores.length === 0 ? !isOptIn : sumOfScores(scores) >= 0
   }
   const representatives = [...new Map(members.map((member) => [outermost(member), member])).values()]
+  // Pacemaker breaks ties by the name of the node.
   const scored = nodes
+    .toSorted((a, b) => a.uname.localeCompare(b.uname, "en", { numeric: true }))
     .filter(({ name }) => representatives.every((member) => allows(member, name)))
     .map(({ name }) => [name, sumOfScores(locations.map(({ scores }) => scores.get(name) ?? 0))] as const)
   return new Map(scored.sort(([, a], [, b]) => b - a))
@@ -225,13 +242,15 @@ function failureKeys(meta: Meta): Table {
 }
 
 /** Pacemaker restarts a failed resource in place until it reaches its threshold, by default for ever. */
-export function restartLimitOf(member: Primitive): number | undefined {
+export function restartLimitOf(member: Primitive, members: readonly Primitive[]): number | undefined {
   const leaves = member.operations.some(
     ({ attributes }) =>
       attributes.name === "monitor" && /^(standby|fence)$/.test(attributes["on-fail"] ?? ""),
   )
-  // Clones and replicated resources recover in their own ways.
-  return leaves || member.form !== "single" ? undefined : thresholdOf(member) - 1 || undefined
+  // The services that use a clone's disk must stop before it restarts (SPEC S38.4).
+  const hasDisk = members.some(({ type }) => storageByName(type) === "exclusive-disk")
+  const staysInPlace = member.form === "single" || (member.form === "clone" && !hasDisk)
+  return leaves || !staysInPlace ? undefined : thresholdOf(member) - 1 || undefined
 }
 
 function thresholdOf({ meta }: Primitive): number {

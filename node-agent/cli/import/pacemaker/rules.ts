@@ -58,10 +58,11 @@ function comparisonOf({ attributes }: Element): Condition | undefined {
   return { attribute, holds: (value) => (value === undefined ? operation === "ne" : accepts(orderOf(value))) }
 }
 
-/** A clone that only sets a node attribute. */
+/** An agent that only sets a node attribute. With `failure_score`, a single one also fails its group. */
 export function isSensor(primitive: Primitive): boolean {
   const sensors = /^ocf:(pacemaker:pingd?|heartbeat:(pingd|ethmonitor))$/
-  return primitive.form === "clone" && sensors.test(agentOf(primitive))
+  const isPassive = primitive.form === "clone" || !primitive.parameters.has("failure_score")
+  return isPassive && sensors.test(agentOf(primitive))
 }
 
 /** Fence devices, sensors and Pacemaker's own monitor become no part of a service. */

@@ -120,8 +120,8 @@ class Builder {
     this.#begun.add(candidate)
     const { cib, whyInvalid } = this.#context
     const { name, members, locations } = candidate
-    const resources = resourcesOf(this.#context, candidate)
     const placement = placementOf(this.#context, candidate, locations, this.#stopped)
+    const resources = resourcesOf(this.#context, candidate, placement)
     const keys: Table = {
       ...fencingKeys(this.#context, members, resources, placement),
       ...placement.keys,
@@ -185,7 +185,8 @@ class Builder {
         ledger.refuse(element, "a clone cannot wait for another service", members)
       else {
         this.admit(other)
-        if (this.admitted.has(other)) awaited[kind].add(other.name)
+        // A service can wait only for the instance of a clone that is on its own node.
+        if (this.admitted.has(other)) awaited[on.form === "clone" ? "only_with" : kind].add(other.name)
         else if (on.refusal === undefined)
           ledger.refuse(element, "the services would wait for each other", members)
         else dependent.refusal ??= on.refusal
@@ -194,7 +195,7 @@ class Builder {
     }
     for (const { element, other } of awaiting) {
       const reason = awaited.only_with.has(other)
-        ? `\`only_with\` and \`after\` of ${name}, which stops or moves as a whole as soon as ${other} fails`
+        ? `\`only_with\` and \`after\` of ${name}, which stops or moves as a whole if ${other} fails beyond its \`restart_limit\``
         : `\`after\` of ${name}, which keeps running when ${other} stops or restarts`
       ledger.note(element, "changed", reason, members)
     }
@@ -233,7 +234,11 @@ class Builder {
   }
 }
 
-function resourcesOf({ cib, defaultTimeout }: Context, { members, minors }: Arrangement): readonly Table[] {
+function resourcesOf(
+  { cib, defaultTimeout }: Context,
+  { members, minors }: Arrangement,
+  { scopes }: Placement,
+): readonly Table[] {
   const taken = new Names()
   const names = new Map(members.map((member) => [member, taken.take(member.id)]))
   return members.map((member) => {
@@ -243,7 +248,8 @@ function resourcesOf({ cib, defaultTimeout }: Context, { members, minors }: Arra
       kind,
       name: names.get(member),
       ...keys,
-      restart_limit: restartLimitOf(member),
+      restart_limit: restartLimitOf(member, members),
+      nodes: scopes?.get(member),
       importance,
       needs: listOrNone(needs.flatMap((needed) => names.get(needed) ?? [])),
     }

@@ -125,18 +125,19 @@ describe("ha.cf", () => {
 
 describe("haresources", () => {
   it.each([
-    ["10.0.0.50", "10.0.0.50/32", undefined, "changed"],
-    ["10.0.0.50/255.255.0.0", "10.0.0.50/16", undefined, "kept"],
-    ["IPaddr::10.0.0.50/24/eth0:1", address, "eth0", "changed"],
-    ["IPaddr2::10.0.0.50/26/eth0.5/10.0.0.63", "10.0.0.50/26", "eth0.5", "kept"],
-    ["IPaddr::10.0.0.50/24/10.0.0.50", address, undefined, "changed"],
-    ["IPv6addr::fd00::50/64/eth1", "fd00::50/64", "eth1", "kept"],
-  ])("reads %s", (word, address, device, verdict) => {
+    ["10.0.0.50", "10.0.0.50/32", undefined, true],
+    ["10.0.0.50/255.255.0.0", "10.0.0.50/16", undefined, false],
+    ["IPaddr::10.0.0.50/24/eth0:1", address, "eth0", true],
+    ["IPaddr2::10.0.0.50/26/eth0.5/10.0.0.63", "10.0.0.50/26", "eth0.5", false],
+    ["IPaddr::10.0.0.50/24/10.0.0.50", address, undefined, true],
+    ["IPv6addr::fd00::50/64/eth1", "fd00::50/64", "eth1", false],
+  ])("reads %s", (word, address, device, needsReview) => {
     const { draft, ledger } = imported("", `B ${word}`)
     expect(draft.services).toMatchObject([
       { keys: { nodes: ["b", "a"], proof: "gate" }, resources: [{ address, device }] },
     ])
-    expect(ledger.at(-1)?.verdict).toBe(verdict)
+    expect(ledger.at(-1)?.verdict).toBe("changed")
+    expect(!ledger.at(-1)?.isNeedless).toBe(needsReview)
   })
 
   it("puts DRBD first, and names the service after its program", () => {

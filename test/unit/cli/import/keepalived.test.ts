@@ -95,8 +95,8 @@ describe("the samples", () => {
           { addresses: ["198.51.100.2/29", "198.51.100.3/32", "2001:db8:1::2/64"], device: "eth0" },
           { address: "192.0.2.1/24", device: "eth1" },
           {
-            agent: "ocf:heartbeat:Route",
-            parameters: { destination: "0.0.0.0/0", gateway: "198.51.100.1", device: "eth0" },
+            name: "route",
+            start: expect.arrayContaining(["0.0.0.0/0", "via", "198.51.100.1", "dev", "eth0"]),
           },
           { start: ["/usr/local/sbin/sessions", "take"], stop: ["/usr/local/sbin/sessions", "give"] },
         ],

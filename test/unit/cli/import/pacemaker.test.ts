@@ -352,6 +352,8 @@ describe("for any input", { timeout: 120_000 }, () => {
         expect(draftText(imported.draft) + JSON.stringify(imported.ledger)).not.toContain("hunter2")
         const { services } = imported.draft
         const home = (name: string) => services.find((each) => each.resources.some((it) => it.name === name))
+        const nodesOf = (name: string) =>
+          home(name)?.resources.find((resource) => resource.name === name)?.nodes ?? home(name)?.keys.nodes
         const verdictOf = (name: string) =>
           imported.ledger.find(({ setting }) => setting.startsWith(`primitive ${name} (`))?.verdict
         const isOrdinary = (name: string): boolean =>
@@ -364,7 +366,7 @@ describe("for any input", { timeout: 120_000 }, () => {
           if (keys.proof === "gate") expect(own.map(({ kind }) => kind)).toEqual(own.map(() => "ip"))
         for (const each of constraints) {
           if ("node" in each && each.score === "-INFINITY" && home(each.rsc) !== undefined)
-            expect(home(each.rsc)?.keys.nodes ?? [each.node]).not.toContain(each.node)
+            expect(nodesOf(each.rsc) ?? [each.node]).not.toContain(each.node)
           if ("node" in each) continue
           const [dependent, on] = "first" in each ? [each.second, each.first] : [each.rsc, each["with-rsc"]]
           const [own, other] = [home(dependent), home(on)]
