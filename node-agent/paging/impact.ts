@@ -12,7 +12,7 @@ import { whereaboutsIn } from "../status/verdict/whereabouts.ts"
 export interface Moves {
   /** By service. Times are readings of the monotonic clock. */
   readonly places: ReadonlyMap<string, Place>
-  readonly outages: readonly { readonly kind: EventKind; readonly subject: string; readonly at: number }[]
+  readonly outages: readonly (Cause & { readonly at: number })[]
 }
 
 interface Place {
@@ -20,6 +20,13 @@ interface Place {
   readonly name: string
   readonly movedAt: number | undefined
   readonly stoppedAt: number | undefined
+  /** What threatened the service when it last ran there. A check may pass again as soon as it has left. */
+  readonly causes: readonly Cause[]
+}
+
+interface Cause {
+  readonly kind: EventKind
+  readonly subject: string
 }
 
 export const noMoves: Moves = { places: new Map(), outages: [] }
@@ -38,23 +45,24 @@ export function followMoves(before: Moves, status: NodeStatus, now: number): Mov
     const was = before.places.get(service.name)
     const name = service.state === "running" ? service.owner : service.active_site
     if (was !== undefined && was.name !== name && now - (was.stoppedAt ?? now) < causeWithinMs)
-      for (const cause of causesOn(was.name, service.name, status))
+      for (const cause of [...causesOn(was.name, service.name, status), ...was.causes])
         if (!outages.some((each) => problemKey(each) === problemKey(cause)))
           outages.push({ ...cause, at: now })
     if (name !== undefined) {
       const movedAt = was === undefined || was.name === name ? was?.movedAt : now
-      places.set(service.name, { name, movedAt, stoppedAt: undefined })
+      places.set(service.name, {
+        name,
+        movedAt,
+        stoppedAt: undefined,
+        causes: causesOn(name, service.name, status),
+      })
     } else if (was !== undefined) places.set(service.name, { ...was, stoppedAt: was.stoppedAt ?? now })
   }
   return { places, outages }
 }
 
 /** The incidents that can take a service away from `node`, and may end before they are sent. */
-function causesOn(
-  node: string,
-  service: string,
-  { ring, peers, checks = [] }: NodeStatus,
-): readonly { readonly kind: EventKind; readonly subject: string }[] {
+function causesOn(node: string, service: string, { ring, peers, checks = [] }: NodeStatus): readonly Cause[] {
   if (ring?.members.includes(node) === false && peers.some(({ name }) => name === node))
     return [{ kind: "node-down", subject: node }]
   return checks

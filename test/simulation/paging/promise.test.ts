@@ -2,8 +2,8 @@
 import { expect, test } from "vitest"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmVotes } from "../../support/calm.ts"
-import type { Plain } from "../../support/config-builder.ts"
-import { configOf, type LayoutName } from "../../support/layouts.ts"
+import { type Plain, service } from "../../support/config-builder.ts"
+import { configOf, type LayoutName, selfLease } from "../../support/layouts.ts"
 import { type WitnessedOptions, WitnessedWorld } from "../../support/witnessed-world.ts"
 import { nodeTable } from "../faults/topology.ts"
 
@@ -30,6 +30,23 @@ test("[A24] an owner that was cut off for seconds does not get its healthy partn
   cluster.world.heal()
   cluster.run(200)
   expectOnePage(cluster, "node-down node n1")
+})
+
+test("[A24] a check that passes again as soon as it has moved its service is paged", () => {
+  const check = [{ name: "proxy", run: ["/usr/bin/check"], interval_ms: 100, timeout_ms: 2_000, rise: 1 }]
+  const cluster = started(
+    "1x2",
+    {},
+    { check, service: [service("ledger", { ...selfLease, require: ["proxy"] })] },
+  )
+  const { world } = cluster
+  world.services.checks.troubles.set("1:proxy", "fails")
+  cluster.run(3)
+  expect(world.runUntil(() => !world.active("ledger").includes(nodeId(1)), 5_000)).toBe(true)
+  world.services.checks.troubles.clear()
+  cluster.run(200)
+  expect(world.active("ledger")).toEqual([2])
+  expectOnePage(cluster, "check-failing check n1/proxy")
 })
 
 test.each(["1x2", "2x2"] as const)(

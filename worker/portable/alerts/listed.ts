@@ -35,7 +35,7 @@ export function withListings(
     let is = listed(was, problems.open.get(symptom))
     if (rules[is.kind]?.forMs === undefined && is !== was && was.listedBy === undefined)
       is = withTimeServed(is, problems.open.get(symptom))
-    if (is.phase !== "resolved" && !is.isOutage && problems.outages.includes(symptom))
+    if ((is.phase !== "resolved" || isDroppedCheck(is)) && !is.isOutage && problems.outages.includes(symptom))
       is = asOutage(is, rules[is.kind])
     if (is !== was) next = new Map(next).set(symptom, is)
   }
@@ -54,8 +54,25 @@ function withTimeServed(incident: Incident, problem: ListedProblem | undefined):
   return { ...incident, dueAt: wallTime(Math.min(dueAt, Math.max(dueAt - served, began + pendingMinMs))) }
 }
 
+/** It ended within its `for` duration, perhaps before a list could say that it had moved a service. */
+function isDroppedCheck({ kind, openedAt, endedAt, beginnings, closure }: Incident): boolean {
+  const wasOpened = openedAt !== undefined && openedAt >= (beginnings.at(-1) ?? 0)
+  return kind === "check-failing" && endedAt !== undefined && closure === undefined && !wasOpened
+}
+
 /** What has interrupted a service need not last to become an incident, unless the operator's rule says so. */
 function asOutage(incident: Incident, rule: KindRule | undefined): Incident {
+  if (incident.phase === "resolved" && rule?.forMs === undefined) {
+    const openedAt = incident.endedAt
+    return {
+      ...incident,
+      isOutage: true,
+      phase: "clearing",
+      openedAt,
+      dueAt: openedAt,
+      resolvedAt: undefined,
+    }
+  }
   const opensNow = incident.phase === "pending" && rule?.forMs === undefined
   return { ...incident, isOutage: true, dueAt: opensNow ? incident.since : incident.dueAt }
 }
