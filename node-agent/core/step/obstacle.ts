@@ -39,6 +39,8 @@ export const inabilities = [
   /** A minor resource does not run. Only an impairment or a precheck has these causes (SPEC MR4). */
   "preferred-failed",
   "optional-failed",
+  /** A minor resource has failed to stop. Only an impairment has this cause (SPEC MR7). */
+  "resource-stuck",
   /** A command, a resource agent or a unit is missing or cannot be run. */
   "no-program",
   /** A configuration file of a resource has an error, so the agent cannot change its settings (SPEC PG31). */

@@ -105,6 +105,7 @@ function impairmentsIn({ status, impairments = [] }: StatusAnswer): readonly Pro
   )
   return [...here, ...reported].map(({ service, owner, cause, detail }) => {
     const fault = { service, node: owner, cause, detail }
+    if (cause === "resource-stuck") return problemOf({ code: "minor-stop-failed", ...fault })
     return problemOf(
       cause === "preferred-failed" ? { code: "incomplete", ...fault } : { code: "impaired", ...fault },
     )

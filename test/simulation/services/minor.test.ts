@@ -98,3 +98,16 @@ test("[MR6] after a cleanup, a standby that answers before the owner does not ge
   world.run(5_000)
   expect(world.active(service)).toEqual([3])
 })
+
+test("[MR7] a resource that fails to stop pages, and a move is refused", () => {
+  const { world } = started()
+  const detail = "stop of stats: exit status 1"
+  const expected = { cause: "resource-stuck", detail, isUncertain: true, isImpairment: true } as const
+  world.event(nodeId(1), { kind: "service-prechecked", service, expected })
+  world.run(3_000)
+  const request = world.command(2, { kind: "service-move", service, to: nodeId(2) })
+  world.run(5_000)
+  expect(JSON.stringify(world.answers.find((each) => each.request === request))).toContain("fails to stop")
+  expect(world.active(service)).toEqual([1])
+  expect(openProblems(answerAt(world, 2))).toMatchObject([{ kind: "service-stop-failed" }])
+})

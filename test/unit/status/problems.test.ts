@@ -47,6 +47,7 @@ const cases: { readonly [Code in ProblemCode]: Case<Code> } = {
   unable: ["service-unable web", { cause: "no-carrier" }],
   impaired: ["service-impaired web", { cause: "rp-filter" }],
   incomplete: ["service-incomplete web", { cause: "preferred-failed" }],
+  "minor-stop-failed": ["service-stop-failed web", { cause: "resource-stuck" }],
   "clone-broken": ["service-unable web", { cause: "stopped" }],
   "pointer-wrong": ["pointer-wrong web", { pointer: "dns" }],
   "pointer-pending": ["- web planned", {}],

@@ -4,6 +4,7 @@ import type { Notes } from "./ledger.ts"
 import type { NodeFile } from "./node-file.ts"
 import { accountOf, programOf, wrapped } from "./programs.ts"
 import { type Statement, setting } from "./syntax.ts"
+import { scriptAt } from "./tracks.ts"
 
 const stateOfKey = { start: "MASTER", stop: "BACKUP", fault: "FAULT", shutdown: "STOP" }
 const nothing = ["/bin/true"]
@@ -52,6 +53,13 @@ function lineOf(
   if (account === undefined) return undefined
   notes.add(statement, "changed", awaited)
   if (program.change !== undefined) notes.add(statement, "changed", program.change)
+  const [path = ""] = program.words
+  if (/^(?!#!)./s.test(scriptAt(path, file) ?? ""))
+    notes.add(
+      statement,
+      "changed",
+      `${path} has no #! line, and will run in /bin/sh. Debian's keepalived never ran it, so read it before the cut-over`,
+    )
   const words = [...program.words, ...more]
   const { user, group } = account
   if (user === "root" && (group ?? user) === user) return words
@@ -61,7 +69,7 @@ function lineOf(
   )
   if (statement.values.length === 1) return asUser
   notes.add(statement, "changed", notArguments)
-  const exists = `getent passwd ${user}${group === undefined ? "" : ` && getent group ${group}`}`
+  const exists = `id ${user}${group === undefined ? "" : ` && getent group ${group}`}`
   return ["/bin/sh", "-c", `{ ${exists}; } >/dev/null || exit 0; exec "$@"`, "sh", ...asUser]
 }
 

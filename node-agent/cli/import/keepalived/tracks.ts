@@ -125,14 +125,18 @@ function mayUseKeepalived(run: readonly string[], isScript: boolean): boolean {
 
 const afterStop = "the node gives up its services as before, but is used again as soon as the script succeeds"
 
-/** Reads the scripts of a check beside the node's file, or else at their paths on this machine. */
+/** Reads a script beside the node's file, or else at its path on this machine. */
+export function scriptAt(path: string, file: NodeFile): string | undefined {
+  const copy = join(dirname(file.path), path.split("/etc/keepalived/")[1] ?? basename(path))
+  return readScript(copy) ?? readScript(path)
+}
+
 function scriptDoubts(words: readonly string[], file: NodeFile): readonly string[] {
   if (namesKeepalived.test(words.join(" ")))
     return [`sees a stand-in for keepalived. If it stops that, ${afterStop}`]
   return words.flatMap((path, index) => {
     if (!path.startsWith("/")) return []
-    const copy = join(dirname(file.path), path.split("/etc/keepalived/")[1] ?? basename(path))
-    const script = readScript(copy) ?? readScript(path)
+    const script = scriptAt(path, file)
     if (script === undefined) {
       const isScript = /\.(sh|py|pl)$/.test(path) || (index === 0 && !/^(\/usr)?\/s?bin\//.test(path))
       return isScript ? `${path} was not found here. If it stops keepalived, ${afterStop}` : []

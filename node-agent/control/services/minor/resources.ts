@@ -49,6 +49,8 @@ interface Run {
   readonly ending: AbortController
 }
 
+const worstFirst: readonly Obstacle["cause"][] = ["resource-stuck", "preferred-failed", "optional-failed"]
+
 export class MinorResources {
   /** Replaced by a live change. */
   service: Pick<ServiceConfig, "name" | "failureTimeout">
@@ -124,18 +126,20 @@ export class MinorResources {
     this.#repairIfDue()
   }
 
-  /** The resources that have failed here, the preferred ones first. */
+  /** The resources that have failed here. Other members learn only of the first. */
   get impairments(): readonly Obstacle[] {
     const isRunning = this.#run !== undefined
     return this.#all
       .flatMap((minor) => {
         const { failures, isBroken } = minor
         if (failures === undefined) return []
+        if (minor.state === "stuck" && isRunning)
+          return { cause: "resource-stuck", detail: failures.reason } as const
         if (isBroken) return this.#obstacleOf(minor, failures.reason)
         const isUnstable = isRunning && keepsFailing(failures, monotonicNow())
         return isUnstable ? this.#obstacleOf(minor, endings.keepsFailing) : []
       })
-      .sort((a, b) => Number(a.cause === "optional-failed") - Number(b.cause === "optional-failed"))
+      .sort((a, b) => worstFirst.indexOf(a.cause) - worstFirst.indexOf(b.cause))
   }
 
   /** How many preferred resources this node cannot run. A restart within `restart_limit` does not count. */
@@ -231,8 +235,8 @@ export class MinorResources {
     minor.monitors.end()
     const [failure] = await stopAll(this.#sequenceOf(minor), right.epoch)
     if (failure === undefined) return this.#noteStopped(minor)
-    this.#noteFailure(minor, "operation", failure)
     minor.state = "stuck"
+    this.#noteFailure(minor, "operation", failure)
   }
 
   async #startEach(minors: readonly Minor[], run: Run): Promise<void> {
@@ -281,7 +285,7 @@ export class MinorResources {
 
   #noteFailure(minor: Minor, foundBy: Failure["foundBy"], reason: string): void {
     const { config } = minor.member.resource
-    minor.state = "failed"
+    if (minor.state !== "stuck") minor.state = "failed"
     minor.isBroken = true
     minor.failures = withFailure(
       minor.failures,

@@ -22,7 +22,7 @@ import type { TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { pauseOf } from "./failures.ts"
 import { isBeingFenced } from "./fence-calls.ts"
-import { lacksMoreThanOwner, lacksOn, mostComplete } from "./incomplete.ts"
+import { lacksOn, minorObstacle, mostComplete } from "./incomplete.ts"
 import type { ExcludedNode, Exclusion, Reason } from "./reasons.ts"
 
 /** What the placements of all services have in common in one step of the coordinator. */
@@ -99,7 +99,7 @@ export function isAble(node: ServiceState, candidacy: Candidacy, member: NodeId)
  * clients could reach it (PT11), and on which it would lose no preferred resource (MR5).
  */
 export function isFit(node: ServiceState, candidacy: Candidacy, member: NodeId): boolean {
-  if (handicapOf(node, candidacy, member) > 0 || lacksMoreThanOwner(candidacy, member)) return false
+  if (handicapOf(node, candidacy, member) > 0 || minorObstacle(candidacy, member) !== undefined) return false
   return isAble(node, candidacy, member) && flawOn(candidacy.service, candidacy.view, member) === undefined
 }
 
@@ -127,7 +127,8 @@ export function obstacleToMove(
   const { service, record } = candidacy
   const obstacle = obstacleOf(node, candidacy, member)
   if (obstacle !== undefined && obstacle.code !== "backing-off") return obstacle
-  if (lacksMoreThanOwner(candidacy, member)) return { code: "lacks-resource", service: service.name }
+  const minor = minorObstacle(candidacy, member)
+  if (minor !== undefined) return minor
   if (failuresOn(record, member) < thresholdOf(service)) return obstacle
   const isLastResort = record.assignment === undefined && targetOf(node, candidacy) === member
   return isLastResort ? undefined : { code: "at-threshold", service: service.name }

@@ -9,6 +9,7 @@ import type { ExpectedObstacle } from "../../step/obstacle.ts"
 import { withEntry } from "../../step/step.ts"
 import type { ServiceInView } from "../replicas/candidates.ts"
 import type { ServiceStep } from "../state.ts"
+import type { Exclusion } from "./reasons.ts"
 
 export function lacksOn({ service, view }: ServiceInView, member: NodeId): number {
   return view.phases.get(member)?.get(service.name)?.expected?.lacks ?? 0
@@ -20,9 +21,15 @@ export function mostComplete(placing: ServiceInView, members: readonly NodeId[])
   return members.filter((member) => lacksOn(placing, member) === least)
 }
 
-export function lacksMoreThanOwner(placing: ServiceInView, member: NodeId): boolean {
-  const owner = placing.record.assignment?.owner
-  return owner !== undefined && lacksOn(placing, member) > lacksOn(placing, owner)
+/** Why minor resources speak against a move that the service does not need (SPEC MR5, MR7). */
+export function minorObstacle(placing: ServiceInView, member: NodeId): Exclusion | undefined {
+  const { service, record, view } = placing
+  const owner = record.assignment?.owner
+  if (owner === undefined) return undefined
+  if (view.phases.get(owner)?.get(service.name)?.expected?.cause === "resource-stuck")
+    return { code: "owner-stuck" }
+  const lacksMore = lacksOn(placing, member) > lacksOn(placing, owner)
+  return lacksMore ? { code: "lacks-resource", service: service.name } : undefined
 }
 
 /**

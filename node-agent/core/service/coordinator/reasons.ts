@@ -178,6 +178,7 @@ const fixedExclusions = {
   // Release 0.2.0 looks for this sentence.
   standby: "is in standby",
   "stop-unconfirmed": "has not confirmed that it is stopped",
+  "owner-stuck": "cannot take over while a resource fails to stop on the owner",
   "not-in-sync": "may lack acknowledged writes",
   "not-replicating": "is not replicating from the primary",
   "position-unknown": "has not reported its replication position",

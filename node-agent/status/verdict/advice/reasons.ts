@@ -193,6 +193,11 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
     means: "An optional resource has failed. The service runs without it.",
     advice: minorAdvice,
   },
+  "resource-stuck": {
+    means:
+      "A preferred or optional resource has failed to stop, so a switchover would leave the service down.",
+    advice: "End the resource's processes on that node, or repair its stop. The agent repeats the stop.",
+  },
   "no-program": {
     means: "A program, agent or unit of the service is missing, or cannot be run.",
     advice: "Install or repair it on the node, or correct its path in cluster.toml.",

@@ -109,6 +109,14 @@ export const serviceProblems = {
     fix: ({ cause }) => unableAdvice(cause),
     paging: pagesForService("service-incomplete"),
   }),
+  "minor-stop-failed": entry<OfService & Detailed & { node: string | undefined; cause: string }>({
+    means: "A service keeps running, but one of its minor resources has failed to stop.",
+    severity: "critical",
+    text: ({ service, node, detail }) =>
+      `service ${service} runs on ${node}, but cannot move, because a failed resource may still be active: ${detail}`,
+    fix: ({ cause }) => unableAdvice(cause),
+    paging: pagesForService("service-stop-failed"),
+  }),
   "clone-broken": entry<Hindered>({
     means: "An instance of a clone does not run, or failed to stop.",
     severity: "warning",

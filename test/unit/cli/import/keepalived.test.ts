@@ -553,3 +553,13 @@ describe("properties", () => {
     }
   }
 })
+
+it("asks to review a notify script that keepalived could not run", () => {
+  const questionsWith = (firstLine: string): string =>
+    fromFolder({
+      "main.conf": instance("notify /etc/keepalived/n.sh"),
+      "n.sh": `${firstLine}\ntrue\n`,
+    }).draft.questions.join()
+  expect(questionsWith("#/bin/bash")).toContain("never ran it")
+  expect(questionsWith("#!/bin/bash")).not.toContain("never ran it")
+})

@@ -148,11 +148,11 @@ it("[MR2] a missing program keeps the service neither from starting nor from sto
   expect(await stop()).toMatchObject({ kind: "service-stopped" })
 })
 
-it("[MR5] a resource that cannot be stopped asks for no move, and still fails the stop of its service", async () => {
+it("[MR7] a resource that cannot be stopped asks for no move, and still fails the stop of its service", async () => {
   const { start, stop, touch, runner, events } = shop({ stats: preferred })
   for (const name of ["stats.broken", "stats.stuck"]) touch(name)
   await start()
-  expect(runner.impairments).toHaveLength(1)
+  expect(runner.impairments).toEqual([{ cause: "resource-stuck", detail: "stop of stats: exit status 1" }])
   expect(JSON.stringify(events)).not.toContain("lacks")
   expect(await stop()).toMatchObject({ kind: "service-stop-failed" })
 })
