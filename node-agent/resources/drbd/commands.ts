@@ -194,6 +194,11 @@ export class Drbd {
     return this.#tools.end(["drbdsetup", "detach", String(minor), "--force"])
   }
 
+  /** The kernel removes each of these mapped devices as soon as nothing has it open. */
+  unmapWhenClosed(names: readonly string[]): Promise<void> {
+    return this.#tools.end(["dmsetup", "remove", "--deferred", "--noudevsync", "--", ...names])
+  }
+
   /** Compares every block with the peer's, and fetches those that differ. */
   resyncAll(minor: number): Promise<void> {
     return this.#setup(["invalidate", minor])

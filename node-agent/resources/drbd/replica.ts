@@ -21,7 +21,7 @@ import { connectionNote, resyncNote } from "./notes.ts"
 import type { Records } from "./records.ts"
 import { type DiskState, HangWatch, stateOf } from "./state.ts"
 import { Tools } from "./tools.ts"
-import { killUsers } from "./users.ts"
+import { killUsers, mappedOn } from "./users.ts"
 
 /** Times in ms between two looks at DRBD's state: while a verb waits, and otherwise. */
 const pollInterval = 50
@@ -39,9 +39,10 @@ export const noData: Position = { epoch: "0", offset: 0 }
 export interface Kernel {
   readonly volumes: () => readonly Volume[]
   readonly killUsers: typeof killUsers
+  readonly mappedOn: typeof mappedOn
 }
 
-export const realKernel: Kernel = { volumes: () => readVolumes(), killUsers }
+export const realKernel: Kernel = { volumes: () => readVolumes(), killUsers, mappedOn }
 
 export abstract class DrbdReplica implements ReplicaResource {
   /** DRBD itself takes longer to notice that its peer is gone. */
@@ -222,6 +223,9 @@ export abstract class DrbdReplica implements ReplicaResource {
     this.#isLossJudged = true
     for (const minor of minors) await this.drbd.dropDisk(minor)
     for (const minor of minors) await this.drbd.resume(minor)
+    // LVM cannot deactivate a volume group whose metadata it can no longer read.
+    const mapped = this.#kernel.mappedOn(minors)
+    if (mapped.length > 0) await this.drbd.unmapWhenClosed(mapped)
   }
 
   async obstacle(): Promise<Obstacle | undefined> {

@@ -124,6 +124,12 @@ async function mappersOf(numbers: readonly string[]): Promise<readonly number[]>
   return [...stdout.matchAll(/\d+/g)].map(([pid]) => Number(pid))
 }
 
+/** The names of the mapped devices on top of these disks, the topmost first. */
+export function mappedOn(minors: readonly number[]): readonly string[] {
+  const names = new Set(minors.flatMap((minor) => withHolders(`drbd${minor}`)).reverse())
+  return [...names].flatMap((name) => readOptional(`/sys/class/block/${name}/dm/name`)?.trim() ?? [])
+}
+
 /** The device, and those that LVM or dm-crypt have put on top of it. */
 function withHolders(name: string): readonly string[] {
   return [name, ...listOptional(`/sys/class/block/${name}/holders`).flatMap(withHolders)]

@@ -103,6 +103,7 @@ class Machine {
     const context: DriverContext = { ...base, run: async (change) => this.#run(change) }
     this.disk = new OwnDrbd(config, context, this.folder, {
       volumes: () => readVolumes(` 0: ${this.state}\n    dw:0 dr:0 lo:${this.localRequests}\n`),
+      mappedOn: () => [],
       killUsers: async () => [`writer (${this.told.push("kill")})`],
     })
     made.push(this.disk)
