@@ -147,6 +147,11 @@ export const catalogue = catalogueOf({
     // A service that moves between nodes is placed again within a moment.
     forMs: millis(5_000),
   }),
+  "service-incomplete": opens("critical", "service", "is running without a preferred resource", {
+    advice: seeStatus,
+    manual: "explanation/placement.md#minor-resources",
+  }),
+  "service-complete": ends(["service-incomplete"], "service", "runs all its preferred resources"),
   "service-unable": happens("warning", "service", "cannot run on one of its nodes", {
     advice: seeStatus,
     sentence: (service, where) => `service ${service} cannot run ${where}`,

@@ -23,10 +23,6 @@ export const statusKinds = {
     advice: "Healthy services may be interrupted. `quorumbeat status` on that node says what it lacks.",
   }),
   "service-impaired": opens("warning", "service", "has a fault on one of its nodes", { advice: seeStatus }),
-  "service-incomplete": opens("critical", "service", "is running without a preferred resource", {
-    advice: seeStatus,
-    manual: "explanation/placement.md#minor-resources",
-  }),
   "service-unreachable": opens("critical", "service", "is running, but clients cannot reach it", {
     advice: "Check the owner's firewall and routes. `quorumbeat status` gives the reason.",
     manual: "how-to/set-up/clients.md#nodes-that-clients-cannot-reach",

@@ -117,10 +117,11 @@ Repeating it changes nothing.`,
     for (const line of raisedTimingsLines(active, next)) print(line)
     const enabled = enabledUnits(findings)
     if (enabled.length > 0) await disableAtBoot(enabled, runtimeDirectory)
+    let status: number = exitStatus.done
     for (const { name, mode } of draft.services)
       if (mode === "manual") print(`${name} is in manual mode; to start it: quorumbeat service start ${name}`)
-      else await awaitStart(name, runtimeDirectory)
-    return exitStatus.done
+      else status = Math.max(status, await awaitStart(name, runtimeDirectory))
+    return status
   },
 })
 

@@ -40,7 +40,7 @@ export interface StartProof {
   readonly runOn: (node: string) => Promise<string | undefined>
 }
 
-/** Throws `NotStarted`. */
+/** Throws `NotStarted`. Returns a failure if the service runs without a preferred resource. */
 export async function awaitStart(
   name: string,
   runtimeDirectory: string,
@@ -64,6 +64,13 @@ export async function awaitStart(
     // The timeout applies at each restart, so that it also ends a loop of crashes.
     const isRestarted = place === last.place && run !== last.run
     if (place !== last.place || isRestarted) last = { place, run, since: waited }
+    const lack = service?.impairment?.cause === "preferred-failed" ? service.impairment.detail : undefined
+    if (place !== "" && lack !== undefined) {
+      // The service may be about to try another node.
+      if (waited - last.since < provingTime && waited < timeout) continue
+      print({ warning: `${name} runs ${place} WITHOUT ${lack}` })
+      return exitStatus.failed
+    }
     if (place !== "" && run !== undefined && !isRestarted) {
       if (proof !== undefined && waited - last.since < provingTime) continue
       print(`${name} runs ${place}`)

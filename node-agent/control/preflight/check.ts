@@ -164,7 +164,8 @@ export async function checkService(
           (cause): MachineCheck => ({ problems: [`the check failed: ${reasonOf(cause)}`], warnings: [] }),
         )
     // A service runs without its pointers.
-    const prevents = service.resources.includes(resource) ? [service.name] : []
+    const prevents =
+      service.resources.includes(resource) && resource.importance !== "optional" ? [service.name] : []
     for (const text of problems)
       findings.push(
         text === enabled?.problem

@@ -145,7 +145,6 @@ export class ServiceRunner {
     this.#required = this.#resources.filter(({ config }) => !isMinor(config))
     this.#minor = new MinorResources({
       ...this.#sequence(this.#members.slice(this.#required.length)),
-      enqueue: (job) => this.#enqueue(job),
       changed: () => this.#noteImpairments(),
       printed: (from, text) => options.printed(service.name, from, text),
     })
@@ -216,8 +215,8 @@ export class ServiceRunner {
   /** With `from`, the service is running, and only that resource and those after it are restarted. */
   start(operation: number, epoch: string, deadline: AdjustedInstant, from?: string): void {
     const { signal } = this.#starts
-    this.#minor.end()
     this.#enqueue(async () => {
+      await this.#minor.end()
       const failure = await this.#start({ epoch, deadline }, from, signal)
       const outcome = { operation, service: this.name }
       this.#options.emit(
@@ -374,7 +373,7 @@ export class ServiceRunner {
 
   #cancelStarts(): void {
     this.pointers.end()
-    this.#minor.end()
+    void this.#minor.end()
     this.#starts.abort()
     this.#starts = new AbortController()
   }
@@ -450,10 +449,10 @@ export class ServiceRunner {
     { stopped, inOrder }: { readonly stopped?: () => void; readonly inOrder?: boolean } = {},
   ): Promise<string | undefined> {
     this.pointers.end()
-    this.#minor.end()
     this.#monitors.end()
     this.#activity = "stopping"
     this.#recordPhase("stopping")
+    await this.#minor.end()
     const failures = await stopAll(this.#sequence(members), this.#epoch, inOrder)
     if (failures.length === 0) failures.push(...(await endOperations(this.#sequence(this.#members))))
     if (failures.length === 0) {

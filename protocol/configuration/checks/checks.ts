@@ -12,7 +12,7 @@ import { fastProfile, predefinedTimings } from "../profiles.ts"
 import { has, type Keys, refuse } from "../schema.ts"
 import { serviceKeys } from "../services.ts"
 import { leaseTooShort, spareTimings } from "../spare-links.ts"
-import { checkMinorResources } from "./minor-resources.ts"
+import { checkMinorResources, checkNeededWhole } from "./minor-resources.ts"
 import { checkPointers } from "./pointers.ts"
 import { checkPortUses } from "./port-uses.ts"
 import { checkAddresses } from "./reachability.ts"
@@ -37,6 +37,7 @@ export function checkDraft(draft: Draft, kinds: Kinds): void {
     checkWatchdogs(draft, service)
     checkRestarts(service)
     checkMinorResources(service, kinds)
+    checkNeededWhole(draft, service)
     checkPointers(service, kinds)
     checkReplicas(service, kinds)
     checkOwnRules(draft, service, kinds)

@@ -34,6 +34,18 @@ export function checkMinorResources({ clone, resources }: ServiceDraft, kinds: K
   }
 }
 
+/** The cluster stops a dependent only when the service that it needs stops as a whole (SPEC S38). */
+export function checkNeededWhole({ services }: Draft, { name, resources }: ServiceDraft): void {
+  const dependent = services.find(({ after, onlyWith }) => after?.includes(name) && onlyWith?.includes(name))
+  if (name === undefined || dependent === undefined) return
+  for (const { table } of resources.filter(({ importance }) => importance === "preferred"))
+    refuse(
+      table,
+      "importance",
+      `found "preferred", expected "required", because ${dependent.name} must never run without it. If ${dependent.name} does not use this resource, set "optional" [MR1]`,
+    )
+}
+
 function whyRequired(resource: ResourceDraft, kinds: Kinds): string | undefined {
   if (isPointer(resource, kinds)) return "a pointer, which never fails its service"
   if ("notify" in resource && resource.notify === true)

@@ -6,8 +6,8 @@ import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, nodeId, serviceName } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
+import { WitnessedWorld } from "../../support/witnessed-world.ts"
 import { answerAt } from "../world/status.ts"
-import { World } from "../world/world.ts"
 
 const service = serviceName("ledger")
 
@@ -20,10 +20,11 @@ function started(keys: Partial<ServiceConfig> = {}) {
     return { ...each, ...keys, resources: [...each.resources, ...minor] }
   })
   const config = { ...plain, services }
-  const world = new World(config, { seed: 1 })
+  const cluster = new WitnessedWorld(config, { seed: 1, pagesDirectly: true })
+  const { world } = cluster
   world.start()
   world.runUntil(() => world.active(service).length > 0, 60_000)
-  world.run(3_000)
+  cluster.run(3)
   /** What each node has found out so far. */
   const known = new Map<number, number>()
   const told = new Map<number, string>()
@@ -49,10 +50,13 @@ function started(keys: Partial<ServiceConfig> = {}) {
       }
       return false
     }
-    world.runUntil(follow, 20_000)
+    for (let second = 0; second < 20; second += 2) {
+      world.runUntil(follow, 1_000)
+      cluster.run(1)
+    }
     return seen.join("")
   }
-  return { world, config, owners }
+  return { cluster, world, config, owners }
 }
 
 test.each([
@@ -110,4 +114,18 @@ test("[MR7] a resource that fails to stop pages, and a move is refused", () => {
   expect(JSON.stringify(world.answers.find((each) => each.request === request))).toContain("fails to stop")
   expect(world.active(service)).toEqual([1])
   expect(openProblems(answerAt(world, 2))).toMatchObject([{ kind: "service-stop-failed" }])
+})
+
+test.each([
+  [[1, 0, 0], true],
+  [[1, 1, 1], false],
+])("[MR4] with nodes that lack %j, there is one page, and already over is %s", (lacking, isOver) => {
+  const { cluster, owners } = started()
+  cluster.run(40)
+  owners(lacking)
+  expect(cluster.told).toEqual(["trigger: service-incomplete service ledger"])
+  expect(cluster.receiver.received[0]?.incidents[0]?.isClearing === true).toBe(isOver)
+  owners([0, 0, 0])
+  cluster.wait(2_400)
+  expect(cluster.told.at(-1)).toBe("resolve: service-incomplete service ledger")
 })

@@ -393,6 +393,11 @@ export const cibCases: Readonly<Record<string, CibCase>> = {
       x: { only_with: ["proxy"], after: ["proxy"] },
     },
   },
+  "a member that another service waits for is required": {
+    resources: [group("base", ip, unit("db"), unit("stats")), unit("web")],
+    constraints: [order("db", "web")],
+    services: { base: { resources: [required, required, preferred()] }, web: { after: ["base"] } },
+  },
   ethmonitor: {
     resources: [clone("link", ocf("nic", "ethmonitor", { interface: "eth1" })), ip],
     constraints: [

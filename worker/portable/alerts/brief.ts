@@ -20,7 +20,8 @@ const lastingMs = 30_000
 export function isOutage(incident: Incident, now: WallTime): boolean {
   const { kind, plannedUntil } = incident
   if (plannedUntil !== undefined) return false
-  if (incident.isOutage || kind === "service-failed" || kind === "service-lapsed") return true
+  if (incident.isOutage || ["service-failed", "service-lapsed", "service-incomplete"].includes(kind))
+    return true
   return kind === "node-down" && isFlapping(incident, now)
 }
 

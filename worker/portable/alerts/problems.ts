@@ -112,7 +112,7 @@ const shownByStatus: readonly string[] = [
   ...(["service-blocked", "service-unable", "dual-active", "pointer-wrong", "pointer-unable"] as const),
   ...(["service-alone", "service-waits", "service-stalled", "replica-fault", "writes-missing"] as const),
   ...(["check-failing", "gate-missing", "saved-firewall-has-gate", "configuration-mismatch"] as const),
-  ...(["lease-file-failed", "state-file-failed", "service-exposed"] as const),
+  ...(["lease-file-failed", "state-file-failed", "service-exposed", "service-incomplete"] as const),
 ] satisfies readonly EventKind[]
 
 /** A problem is in the lists within this time of its event. */

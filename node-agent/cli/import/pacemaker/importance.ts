@@ -31,11 +31,15 @@ export interface Arrangement {
   readonly minors: ReadonlyMap<Primitive, Minor>
 }
 
-/** `listed` is in the order of the file, and `relations` are those between these resources. */
+/**
+ * `listed` is in the order of the file, and `relations` are those between these resources. Other services
+ * wait for the `awaited` ones.
+ */
 export function arrange(
   source: SourceCluster,
   listed: readonly Primitive[],
   relations: readonly Relation[],
+  awaited: ReadonlySet<Primitive>,
 ): Arrangement {
   const { cib } = source
   const ordered = inStartOrder(cib, listed, relations)
@@ -43,7 +47,7 @@ export function arrange(
   if (isTooLarge || ordered[0]?.form === "clone") return { members: ordered, minors: new Map() }
   const dependences = dependencesOf(listed, relations)
   cib.spend((listed.length * dependences.length) >> 4, cib.configuration)
-  const required = requiredAmong(ordered, dependences)
+  const required = requiredAmong(ordered, dependences, awaited)
   const influential = withDependents(
     [...required, ...leadersAmong(ordered, dependences)],
     dependences.filter(({ hasInfluence }) => hasInfluence),
@@ -56,7 +60,7 @@ export function arrange(
   )
   const members = [
     ...ordered.filter((member) => required.has(member)),
-    // Resources start one at a time, so an optional one that hangs would delay those after it.
+    // As in their start, the preferred ones come first.
     ...neededFirst([...preferred, ...others.filter((member) => !preferred.has(member))], dependences),
   ]
   const minors = new Map<Primitive, Minor>()
@@ -73,9 +77,15 @@ export function arrange(
   return arrangement
 }
 
-/** Addresses and replicated resources cannot be minor, and so neither can anything that they need. */
-function requiredAmong(ordered: readonly Primitive[], dependences: readonly Relation[]): Set<Primitive> {
-  const fixed = ordered.filter((member) => isAddress(member) || member.form === "promotable")
+/** Addresses, replicated and awaited resources cannot be minor, and so neither can anything that they need. */
+function requiredAmong(
+  ordered: readonly Primitive[],
+  dependences: readonly Relation[],
+  awaited: ReadonlySet<Primitive>,
+): Set<Primitive> {
+  const fixed = ordered.filter(
+    (member) => isAddress(member) || member.form === "promotable" || awaited.has(member),
+  )
   const first = [...leadersAmong(ordered, dependences), ...ordered].slice(0, 1)
   const needed = withNeeded(fixed.length > 0 ? fixed : first, dependences)
   // As a minor resource, such a disk would be mounted only after a program that may have its data there.

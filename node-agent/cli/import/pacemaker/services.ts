@@ -50,6 +50,10 @@ export function buildServices(context: Context, primitives: readonly Primitive[]
   const sets = connectedSets(present, all)
   const setOf = new Map(sets.flatMap((listed) => listed.map((member) => [member, listed] as const)))
   const relationsOf = Map.groupBy(all, ({ dependent }) => setOf.get(dependent))
+  const crossing = all.filter(
+    ({ dependent, on }) => setOf.has(dependent) && setOf.get(dependent) !== setOf.get(on),
+  )
+  const awaited = new Set(crossing.flatMap(({ kind, on }) => (kind === "after" ? on : [])))
   const names = new Names()
   const candidates = sets.map((listed): Candidate => {
     const relations = relationsOf.get(listed) ?? []
@@ -57,6 +61,7 @@ export function buildServices(context: Context, primitives: readonly Primitive[]
       context,
       listed,
       relations.filter(({ on }) => setOf.get(on) === listed),
+      awaited,
     )
     return { name: names.take(nameOf(arrangement)), ...arrangement, relations, locations: [] }
   })

@@ -21,8 +21,6 @@ import type { VerifiedResource } from "../sequence/verified-resource.ts"
 import { type Failure, type Failures, keepsFailing, withFailure } from "./failures.ts"
 
 export interface MinorOptions extends Omit<Sequence, "replica"> {
-  /** Runs a job between the starts and stops of the service. */
-  readonly enqueue: (job: () => Promise<void>) => void
   /** Called when `impairments` or `lacks` may have changed. */
   readonly changed: () => void
   readonly printed: (resource: string, text: string) => void
@@ -47,6 +45,8 @@ interface Minor {
 interface Run {
   readonly right: Right
   readonly ending: AbortController
+  /** The service's start is trying the preferred resources, in their order. */
+  isStarting: boolean
 }
 
 const worstFirst: readonly Obstacle["cause"][] = ["resource-stuck", "preferred-failed", "optional-failed"]
@@ -59,7 +59,10 @@ export class MinorResources {
   #run: Run | undefined
   /** False in maintenance, and in a new control process until its first status. */
   #mayAct = false
-  #isQueued = false
+  /** The starts and stops that are under way. */
+  readonly #jobs = new Map<Minor, Promise<void>>()
+  /** These need not wait for the end of a pause. */
+  #untried = new Set<Minor>()
 
   constructor(options: MinorOptions) {
     this.#options = options
@@ -70,18 +73,24 @@ export class MinorResources {
   /** Resolves once the preferred resources have been tried. Clients need not wait for the others. */
   async start(right: Right, signal: AbortSignal): Promise<void> {
     if (this.#all.length === 0 || signal.aborted) return
-    const run = { right, ending: new AbortController() }
+    const run = { right, ending: new AbortController(), isStarting: true }
     this.#run = run
     for (const minor of this.#all) minor.state = "stopped"
-    const later = this.#all.findLastIndex(isPreferred) + 1
-    await this.#startEach(this.#all.slice(0, later), run)
-    this.#options.enqueue(() => this.#startEach(this.#all.slice(later), run))
+    this.#untried = new Set(this.#all)
+    for (const minor of this.#all.filter((each) => this.#preferredWithout([each]) > 0))
+      if (hasAllNeeds(minor) && !run.ending.signal.aborted) await this.#start(minor, run)
+    run.isStarting = false
+    this.#repairIfDue()
   }
 
   /** Takes over from an earlier control process. There is one finding for each minor resource. */
   resume(epoch: string, findings: readonly Finding[]): void {
     // Only the lease file can extend this right.
-    this.#run = { right: { epoch, deadline: monotonicNow() }, ending: new AbortController() }
+    this.#run = {
+      right: { epoch, deadline: monotonicNow() },
+      ending: new AbortController(),
+      isStarting: false,
+    }
     for (const [index, minor] of this.#all.entries()) {
       const finding = findings[index]
       if (finding?.kind === "running") this.#noteRunning(minor)
@@ -94,11 +103,12 @@ export class MinorResources {
     }
   }
 
-  /** Cancels starts and checks. The caller stops the resources. */
-  end(): void {
+  /** Cancels starts and checks, and resolves when no job is left. The caller then stops the resources. */
+  async end(): Promise<void> {
     this.#run?.ending.abort()
     this.#run = undefined
     for (const { monitors } of this.#all) monitors.end()
+    await Promise.all(this.#jobs.values())
   }
 
   /** An operator ran `service cleanup`, so each resource gets another chance at once. */
@@ -117,6 +127,8 @@ export class MinorResources {
     if (this.#all.length === 0) return
     const { maintenance, impairment } = services.find(({ name }) => name === this.service.name) ?? {}
     this.#mayAct = !maintenance
+    // An operator may be repairing them.
+    if (maintenance) this.#untried = new Set(this.#all.filter(({ state }) => state === "stopped"))
     // Otherwise a resource that is broken on all nodes would move its service every hour (SPEC MR6).
     const mayExpire = this.service.failureTimeout !== undefined || impairment?.cause !== "preferred-failed"
     if (this.#run === undefined && mayExpire)
@@ -209,23 +221,32 @@ export class MinorResources {
     return minor
   }
 
+  /** Each resource has at most one job. Jobs run side by side, so one that hangs delays no other. */
   #repairIfDue(): void {
     this.#options.changed()
     const run = this.#run
-    if (run === undefined || !this.#mayAct || this.#isQueued) return
-    if (this.#all.every(({ state }) => state === "running")) return
-    this.#isQueued = true
-    this.#options.enqueue(async () => {
-      this.#isQueued = false
-      for (const minor of this.#all.toReversed())
-        if (this.#mayAct && this.#mustStop(minor)) await this.#stop(minor, run)
-      for (const minor of this.#all) if (this.#mayAct && isDue(minor)) await this.#startEach([minor], run)
-    })
+    if (run === undefined || run.isStarting) return
+    for (const minor of this.#all.filter((each) => !this.#jobs.has(each))) {
+      const job = this.#nextJob(minor, run)?.then(() => {
+        this.#jobs.delete(minor)
+        this.#repairIfDue()
+      })
+      if (job !== undefined) this.#jobs.set(minor, job)
+    }
+  }
+
+  #nextJob(minor: Minor, run: Run): Promise<void> | undefined {
+    if (!this.#mayAct) return undefined
+    if (this.#mustStop(minor)) return this.#stop(minor, run)
+    const isReady =
+      minor.state === "stopped" && hasAllNeeds(minor) && !minor.needs.some((each) => this.#jobs.has(each))
+    return isReady && (isDue(minor) || this.#untried.has(minor)) ? this.#start(minor, run) : undefined
   }
 
   /** A resource stays for as long as one that needs it may still run (SPEC S34). */
   #mustStop(minor: Minor): boolean {
-    if (this.#all.some(({ needs, state }) => needs.includes(minor) && state !== "stopped")) return false
+    const dependents = this.#all.filter(({ needs }) => needs.includes(minor))
+    if (dependents.some((each) => each.state !== "stopped" || this.#jobs.has(each))) return false
     if (minor.state === "stuck") return isDue(minor)
     return minor.state === "failed" || (minor.state === "running" && !hasAllNeeds(minor))
   }
@@ -239,15 +260,10 @@ export class MinorResources {
     this.#noteFailure(minor, "operation", failure)
   }
 
-  async #startEach(minors: readonly Minor[], run: Run): Promise<void> {
-    for (const minor of minors)
-      if (minor.state === "stopped" && hasAllNeeds(minor) && !run.ending.signal.aborted)
-        await this.#start(minor, run)
-  }
-
   async #start(minor: Minor, run: Run): Promise<void> {
     const { resource } = minor.member
     const { signal } = run.ending
+    this.#untried.delete(minor)
     // The stop after a failed start would fail too if the program is missing.
     const missing = await resource
       .precheck()

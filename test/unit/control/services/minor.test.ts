@@ -92,6 +92,19 @@ it("[MR2] neither the start nor the stop of a service waits for an optional star
   expect(notes()).toEqual(["+web", "+stats", "-stats", "-web"])
 })
 
+it("[MR2] [MR3] an optional start that hangs delays neither the start nor the restart of another", async () => {
+  const { start, touch, remove, notes, running } = shop({
+    stats: optional,
+    app: { ...preferred, restartLimit: 1 },
+  })
+  touch("stats.slow")
+  await start()
+  await until(() => notes().includes("+stats"))
+  remove("app")
+  await until(() => running() === "web,app")
+  expect(notes()).toEqual(["+web", "+app", "+stats", "-app", "+app"])
+})
+
 it("[MR3] a crash within the limit restarts the resource and those that need it, and moves nothing", async () => {
   const { start, remove, notes, events, runner } = shop({
     app: { ...preferred, restartLimit: 1 },
@@ -209,4 +222,15 @@ it.each([
   [[unit("a"), unit("b", { ...optional, needs: ["c"] }), unit("c", optional)], "expected an earlier"],
 ])("[MR1] %j is refused", (resource, message) => {
   expect(() => clusterConfig({ service: [{ name: "web", resource }] })).toThrow(message)
+})
+
+it.each([
+  [unit("app", preferred), true],
+  [unit("stats", optional), false],
+])("[MR1] a service that another one needs has %j: refused is %s", (minor, isRefused) => {
+  const base = { name: "base", resource: [unit("a"), minor] }
+  const web = { name: "web", only_with: ["base"], after: ["base"], resource: [unit("b")] }
+  const read = () => clusterConfig({ service: [base, web] })
+  if (isRefused) expect(read).toThrow("because web must never run without it")
+  else expect(read().services).toHaveLength(2)
 })
