@@ -7,6 +7,7 @@ import { nodeId, wallTime } from "../../protocol/units.ts"
 import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
 import { newEvent } from "../../worker/portable/alerts/new-event.ts"
 import { ofNode, placed } from "../../worker/portable/alerts/places.ts"
+import { mayLackPreferred } from "../core/step/obstacle.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 import type { DirectProblems } from "./listing.ts"
 import { leavesWitnessToPeer } from "./lost-witness.ts"
@@ -50,9 +51,11 @@ export function observationOf(
 function recoveriesIn({ ring, services, sites, witness, node: self }: NodeStatus): readonly ReportedEvent[] {
   const well = (kind: EventKind, subjects: readonly string[]): readonly ReportedEvent[] =>
     subjects.map((subject) => newEvent(kind, subject, { subject, at: wallTime(0), detail: "" }))
+  const running = services.filter(({ state }) => state === "running")
   return [
     ...well("node-up", ring?.members ?? []),
-    ...well("service-started", namesOf(services.filter(({ state }) => state === "running"))),
+    ...well("service-started", namesOf(running)),
+    ...well("service-complete", namesOf(running.filter(({ impairment }) => !mayLackPreferred(impairment)))),
     ...well("site-reachable", namesOf(sites.filter(({ state }) => state === "alive"))),
     ...well("witness-reachable", witness.state === "ok" ? [self.name] : []),
   ]

@@ -68,6 +68,7 @@ const chapters: Readonly<Record<string, string>> = {
   DR: "DRBD",
   MD: "mirrored directories",
   CT: "Compose stacks",
+  MR: "minor resources",
   SU: "systemd units",
   G: "the gate and virtual IPs",
   GN: "a saved copy of the gate",

@@ -80,6 +80,11 @@ export interface ExpectedObstacle extends Obstacle {
   readonly lacks?: number | undefined
 }
 
+/** A member reports one impairment, and a stuck resource comes before all others. */
+export function mayLackPreferred(impairment: Obstacle | undefined): boolean {
+  return impairment?.cause === "preferred-failed" || impairment?.cause === "resource-stuck"
+}
+
 export function isOfMinorResource({ cause }: Obstacle): boolean {
   return cause === "preferred-failed" || cause === "optional-failed"
 }

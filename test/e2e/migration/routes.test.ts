@@ -1,12 +1,13 @@
-// The commands for keepalived's virtual routes, in a network namespace that has routes of its own.
-import { execFileSync } from "node:child_process"
-import { expect, it } from "vitest"
+// The commands for keepalived's virtual routes, on a machine that has routes of its own.
+import { expect, it, onTestFinished } from "vitest"
 import { importKeepalived } from "../../../node-agent/cli/import/keepalived/keepalived.ts"
 import { shellWord } from "../../../protocol/printable.ts"
+import { Machines } from "../../support/machines/machines.ts"
 import { instance } from "../../support/migration/keepalived-files.ts"
+import { temporaryDirectory } from "../../unit/control/fixtures.ts"
 
-const machine = `ip link add eth0 type veth peer eth1; ip link set eth0 up; ip link set eth1 up
-ip address add 10.0.0.1/24 dev eth0; ip address add 10.0.0.57/24 dev eth0; ip route add default via 10.0.0.254`
+const machine = `ip -4 address flush dev eth0; ip address add 10.0.0.1/24 dev eth0
+ip address add 10.0.0.57/24 dev eth0; ip route add default via 10.0.0.254`
 
 it.each([
   ["10.0.0.0/24 dev eth0 src 10.0.0.57", true],
@@ -30,7 +31,9 @@ it.each([
     `${stop} && ${stop} || exit`,
     look,
   ].join("\n")
-  const printed = execFileSync("unshare", ["--net", "sh", "-c", script], { encoding: "utf8" })
+  const machines = new Machines({ names: ["a1"], folder: temporaryDirectory() })
+  onTestFinished(() => machines.remove())
+  const printed = machines.of("a1").run("sh", "-c", script)
   const absent = isChecked ? "7 2" : "0 2"
   expect(printed.trim().split("\n")).toEqual([absent, "0 3", absent])
 })

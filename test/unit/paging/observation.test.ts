@@ -55,7 +55,13 @@ describe("the status as the pager sees it", () => {
   ] as const)("a witness that is %s is %s", (state, witness) => {
     const seen = observationOf(statusOf(state, []), config)
     expect(seen).toMatchObject({ witness, hasVoice: true })
-    const recoveries = ["node-up a1", "node-up a2", "service-started pump", "site-reachable north"]
+    const recoveries = [
+      "node-up a1",
+      "node-up a2",
+      "service-started pump",
+      "service-complete pump",
+      "site-reachable north",
+    ]
     expect(seen.recoveries.map(({ kind, subject }) => `${kind} ${subject}`)).toEqual([
       ...recoveries,
       ...(state === "ok" ? ["witness-reachable a2"] : []),

@@ -15,16 +15,16 @@ export const fromHeartbeat = action({
   summary: "write a draft from Linux-HA's ha.cf and haresources",
   changes: true,
   about: `Writes a draft from Heartbeat's ha.cf and haresources, and lists what becomes of every line. If the other node's ha.cf
-differs, add it as NODE=HA.CF. Where ucast lines do not give the nodes' addresses, add --link. Your own scripts are looked for in
+differs, add it as NODE=HA_CF. Where ucast lines do not give the nodes' addresses, add --link. Your own scripts are looked for in
 resource.d beside HARESOURCES. authkeys is not read. \`quorumbeat import --help\` has the steps that follow.`,
-  words: ["HA.CF", "HARESOURCES", "[NODE=HA.CF]"],
+  words: ["HA_CF", "HARESOURCES", "[NODE=HA_CF]"],
   options: importOptions,
   examples: [
     "import heartbeat /etc/ha.d/ha.cf /etc/ha.d/haresources --link a=10.0.0.1 --link b=10.0.0.2",
     "import heartbeat /etc/ha.d/ha.cf /etc/ha.d/haresources b=b/ha.cf",
   ],
   run({ words: [haCf, haresources, other], values }) {
-    const second = other === undefined ? undefined : ofNode(other, "NODE=HA.CF, with the other node's name")
+    const second = other === undefined ? undefined : ofNode(other, "NODE=HA_CF, with the other node's name")
     const files = {
       haCf: inputOf(haCf),
       second: second && { node: second[0], ...inputOf(second[1]) },

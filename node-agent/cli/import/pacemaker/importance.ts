@@ -77,7 +77,7 @@ export function arrange(
   return arrangement
 }
 
-/** Addresses, replicated and awaited resources cannot be minor, and so neither can anything that they need. */
+/** Addresses, replicated and awaited resources cannot be minor, nor can anything that they need. */
 function requiredAmong(
   ordered: readonly Primitive[],
   dependences: readonly Relation[],

@@ -6,7 +6,7 @@ export interface Failures {
   readonly count: number
   /** How many of them have led to a pause instead of an immediate restart. */
   readonly pauses: number
-  /** How many of the latest ones came less than `stableTime` after the one before, counting the first. */
+  /** How many were found by a check, since the resource last went `stableTime` without a failure. */
   readonly inARow: number
   readonly at: AdjustedInstant
   readonly reason: string
@@ -37,7 +37,7 @@ export function withFailure(
   const isSoon = before !== undefined && elapsed(before.at, at) < stableTime
   const count = (before?.count ?? 0) + 1
   const pauses = isSoon ? before.pauses : 0
-  const known = { count, inARow: isSoon ? before.inARow + 1 : 1, at, reason }
+  const known = { count, inARow: (isSoon ? before.inARow : 0) + Number(foundBy === "check"), at, reason }
   // An optional resource has no other node to go to.
   const limit = importance === "optional" ? Math.max(restartLimit, 1) : restartLimit
   if (foundBy === "check" && count <= limit) return { ...known, pauses, retryAt: undefined }

@@ -212,6 +212,13 @@ it("[MR3] [MR4] the pauses grow to a minute, and a resource that keeps crashing 
   expect(failures && keepsFailing(failures, after(at, millis(120_000)))).toBe(false)
 })
 
+it("[MR4] failed starts are over as soon as one succeeds", () => {
+  const config = shellResource("stats", { start: "true", stop: "true", monitor: "true" }, optional)
+  const failure = { foundBy: "operation", reason: "", at: inMilliseconds(0) } as const
+  const again = (before?: Failures) => withFailure(before, failure, config, millis(3_600_000))
+  expect(keepsFailing(again(again(again())), failure.at)).toBe(false)
+})
+
 const unit = (name: string, keys = {}) => ({ kind: "systemd", name, unit: `${name}.service`, ...keys })
 
 it.each([
