@@ -106,6 +106,7 @@ const withNamespaces = [
     "like-keepalived",
     "like-keepalived-habits",
     "stopping-keepalived",
+    "routes",
     ...likePacemaker,
     "joining-watchdog",
     "flapping",

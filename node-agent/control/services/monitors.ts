@@ -7,6 +7,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
+import { isMinor } from "../../../protocol/configuration/services.ts"
 import { endings } from "../../../protocol/public-phrases.ts"
 import {
   type AdjustedInstant,
@@ -106,6 +107,8 @@ export class Monitors {
     for (;;) {
       const finding = await this.finding(resource)
       if (finding.kind === "running" || finding.kind === "stopped") return finding
+      // The node can start no service until all are probed, so a minor resource gets no time to settle.
+      if (finding.kind === "changing" && isMinor(resource.config)) return finding
       const failure = await this.#failureOf(resource, finding)
       if (failure !== undefined) return { kind: "failed", reason: failure.reason }
       await sleep(this.#intervalOf(resource))

@@ -104,7 +104,8 @@ test("[MR6] after a cleanup, a standby that answers before the owner does not ge
 })
 
 test("[MR7] a resource that fails to stop pages, and a move is refused", () => {
-  const { world } = started()
+  const { cluster, world } = started()
+  cluster.run(40)
   const detail = "stop of stats: exit status 1"
   const expected = { cause: "resource-stuck", detail, isUncertain: true, isImpairment: true } as const
   world.event(nodeId(1), { kind: "service-prechecked", service, expected })
@@ -113,7 +114,8 @@ test("[MR7] a resource that fails to stop pages, and a move is refused", () => {
   world.run(5_000)
   expect(JSON.stringify(world.answers.find((each) => each.request === request))).toContain("fails to stop")
   expect(world.active(service)).toEqual([1])
-  expect(openProblems(answerAt(world, 2))).toMatchObject([{ kind: "service-stop-failed" }])
+  cluster.run(60)
+  expect(cluster.told).toEqual(["trigger: service-stop-failed service ledger"])
 })
 
 test.each([

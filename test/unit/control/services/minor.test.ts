@@ -7,7 +7,9 @@ import {
   keepsFailing,
   withFailure,
 } from "../../../../node-agent/control/services/minor/failures.ts"
+import { type MonitorOptions, Monitors } from "../../../../node-agent/control/services/monitors.ts"
 import type { CommandResource } from "../../../../node-agent/resources/command/description.ts"
+import type { Resource } from "../../../../node-agent/resources/resource.ts"
 import type { NodeStatus } from "../../../../node-agent/status/report/status.ts"
 import { after, elapsed, millis } from "../../../../protocol/units.ts"
 import {
@@ -149,6 +151,15 @@ it("[MR3] a new control process finds the service running without its minor reso
   expect(await runner.discover(false)).toMatchObject({ state: "running", epoch: "1" })
   expect(runner.impairments).toMatchObject([{ detail: "stats: not running" }])
   expect(["web", "stats"].map((name) => runner.runsWithout(name))).toEqual([false, true])
+})
+
+it("[MR3] a new control process does not wait for a minor resource that is still starting", async () => {
+  const keys = { ...optional, startTimeout: millis(1_000) }
+  const config = shellResource("stats", { start: "true", stop: "true", monitor: "true" }, keys)
+  const changing = { kind: "changing", reason: "activating" }
+  const resource = { config, monitor: async () => changing } as unknown as Resource
+  const options = { resources: [resource], epoch: () => "1", obstacleOf: async () => undefined }
+  expect(await new Monitors(options as unknown as MonitorOptions).clearFinding(resource)).toEqual(changing)
 })
 
 it("[MR2] a missing program keeps the service neither from starting nor from stopping", async () => {
