@@ -83,7 +83,7 @@ export function servicesOf(
     earlier.set(group, refusal === undefined ? service : undefined)
     if (refusal === undefined) services.push(service)
     const accepted = [
-      remarkOf("kept", `service ${name}, which prefers ${preferred.name}`),
+      remarkOf("changed", withoutReview(`service ${name}, which prefers ${preferred.name}`)),
       failedStart,
       ...ties.remarks,
       ...storageRemarks(members, service, local),

@@ -32,7 +32,7 @@ export function commandsOf(
     )
   if (single.stop && !(single.fault && single.shutdown))
     notes.questions.push(
-      `${name} lacks notify_fault or notify_stop, so a master calls notify_backup in their place. To call nothing, set fault and shutdown to ["/bin/true"].`,
+      `${name} lacks notify_fault or notify_stop, so a master calls notify_backup in their place. If the gate fences it, you can call nothing: set fault and shutdown to ["/bin/true"].`,
     )
   return [single, general]
     .filter((lines) => Object.values(lines).some(Boolean))

@@ -142,6 +142,9 @@ function noteRequired(
     .filter((member) => !minors.has(member))
     .map((member) => {
       const down = withDependents([member], dependences)
+      // Pacemaker keeps the front of a group even if other constraints lead back to it.
+      for (const earlier of members.slice(0, members.indexOf(member)))
+        if (member.group !== undefined && earlier.group === member.group) down.delete(earlier)
       const survivors = members.filter((other) => !down.has(other))
       // Clients notice nothing unless Pacemaker would have kept an address.
       return { member, down, survivors, isNoticed: survivors.some(isAddress) }

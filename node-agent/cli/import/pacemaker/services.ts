@@ -200,7 +200,7 @@ class Builder {
     }
     for (const { element, other } of awaiting) {
       const reason = awaited.only_with.has(other)
-        ? `\`only_with\` and \`after\` of ${name}, which stops or moves as a whole if ${other} fails beyond its \`restart_limit\``
+        ? `\`only_with\` and \`after\` of ${name}, which stops or moves as a whole if ${other} fails and is not restarted in place`
         : `\`after\` of ${name}, which keeps running when ${other} stops or restarts`
       ledger.note(element, "changed", reason, members)
     }
@@ -261,6 +261,9 @@ function resourcesOf(
   })
 }
 
+const cloneRestart =
+  "with a `restart_limit`, its dependents keep running during a restart, and move at its third failure in five minutes"
+
 const cloneDifferences = {
   single: "one instance, because it follows a resource that runs on one node",
   clone: "clone = true, which also runs without quorum",
@@ -278,7 +281,12 @@ function noteMembers(
     const { kind, importance } = resources[index] ?? {}
     const text = `kind = "${kind}"${importance ? `, importance = "${importance}"` : ""} in service ${name}`
     const program = isOcfAgent(member) ? "ocf" : "systemd"
-    if (form === "promotable" || /^(lsb|service)$/.test(standard))
+    if (form === "clone") ledger.note(element, "changed", withoutReview(`${text}; ${cloneRestart}`), [member])
+    else if (form === "single" && importance === undefined && members[0]?.form === "promotable")
+      ledger.note(element, "changed", withoutReview(`${text}; its restart also restarts the primary`), [
+        member,
+      ])
+    else if (form === "promotable" || /^(lsb|service)$/.test(standard))
       ledger.note(element, "changed", withoutReview(text), [member])
     else ledger.note(element, { kept: isAddress(member) ? "address" : program }, text, [member])
     if (group !== undefined && form === "clone")
