@@ -18,7 +18,7 @@ import { nodeId } from "../../protocol/units.ts"
 import { formatRulesError, parseRules } from "../../worker/portable/alerts/rules/rules.ts"
 import { accepted, digest, key, type Plain, parse } from "../support/config-builder.ts"
 import { withAddress } from "../support/configurations.ts"
-import { type Block, blocksOf, pages, readPage, textOf } from "../support/pages/pages.ts"
+import { type Block, blocksBelow, blocksOf, pages, readPage, textOf } from "../support/pages/pages.ts"
 import { temporaryDirectory } from "./control/fixtures.ts"
 import { read, sources } from "./tidy/tree.ts"
 
@@ -90,6 +90,15 @@ describe("commands on the pages", () => {
   it.each(pages())("%s: each quorumbeat command exists, with its actions and options", (page) => {
     const lines = linesWith("quorumbeat", page)
     expect(lines.flatMap((line) => unknownIn(line).map((word) => `${line}: ${word}`))).toEqual([])
+  })
+
+  it.each([
+    ["## Be paged", "docs/tutorial/watch.md"],
+    ["## Keep the data", "docs/tutorial/data.md"],
+  ])("the README's commands below %s are those that the tests run from %s", (heading, tutorial) => {
+    const shown = blocksBelow("README.md", heading).flatMap(({ text }) => text.trimEnd().split("\n"))
+    expect(shown).not.toEqual([])
+    for (const line of shown) expect(readPage(tutorial)).toContain(`\n${line.replace(/\s+#.*/, "")}`)
   })
 
   it.each(pages())("%s: each script of `npm run` exists", (page) => {

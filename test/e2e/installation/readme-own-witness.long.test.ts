@@ -85,7 +85,7 @@ it("at most ten commands and two pasted values lead to nginx at the virtual IP",
 })
 
 it("the first tutorial adds alerts, and its checks and rehearsal pass", async () => {
-  expect(await step("3. Check the fencing")).toContain("grade gate")
+  expect(await step("3. Check the fencing")).toContain("proof gate")
   witness.write("/etc/default/quorumbeat-witness", "QUORUMBEAT_WITNESS_OPTIONS=--allow-private-receivers\n")
   await witness.must("systemctl restart quorumbeat-witness")
   await a1.until("quorumbeat alerts list")
