@@ -21,7 +21,7 @@ import { checksOf } from "../../core/service/checks/runs.ts"
 import type { Line } from "../../host/output.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
 import { collidingInstances } from "../../resources/ocf/instances.ts"
-import { looksSecret } from "../import/pacemaker/values.ts"
+import { looksSecret } from "../import/secrets.ts"
 import { siteLossWarnings } from "./site-loss.ts"
 import { overriddenMetro } from "./wan-profile.ts"
 

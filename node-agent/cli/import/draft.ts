@@ -6,6 +6,11 @@
 import type { CommandFailure } from "../../host/output.ts"
 import { usageFailure } from "../../host/output.ts"
 
+export interface Input {
+  readonly file: string
+  readonly text: string
+}
+
 /** Keys and values as `cluster.toml` spells them. Keys whose value is `undefined` are left out. */
 export type Table = Readonly<Record<string, unknown>>
 

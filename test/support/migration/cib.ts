@@ -1,6 +1,7 @@
 /** Writes CIBs for the nodes a, b and c, with one element on each line, and imports them. */
+
+import type { BlockDevices } from "../../../node-agent/cli/import/block-devices.ts"
 import type { GivenLinks } from "../../../node-agent/cli/import/draft.ts"
-import type { BlockDevices } from "../../../node-agent/cli/import/pacemaker/block-devices.ts"
 import { type Translation, translatePacemaker } from "../../../node-agent/cli/import/pacemaker/translate.ts"
 
 type Pairs = Readonly<Record<string, string>>

@@ -5,6 +5,7 @@
 import {
   type Explanation,
   type ImportStatus,
+  type Input,
   inputFailure,
   type LedgerEntry,
   notNeeded,
@@ -12,8 +13,7 @@ import {
   type Remark,
   remarkOf,
 } from "../draft.ts"
-import type { Input } from "../pacemaker/translate.ts"
-import { durationOf, wordsOf } from "../pacemaker/values.ts"
+import { durationOf, wordsOf } from "../values.ts"
 
 export interface Directive extends Place {
   readonly keyword: string

@@ -1,7 +1,6 @@
 /** Splits haresources into its resource groups: `NODE SCRIPT::ARGUMENT::ARGUMENT SCRIPT ...`. */
-import type { Place } from "../draft.ts"
-import type { Input } from "../pacemaker/translate.ts"
-import { wordsOf } from "../pacemaker/values.ts"
+import type { Input, Place } from "../draft.ts"
+import { wordsOf } from "../values.ts"
 import { linesOf } from "./ha-cf.ts"
 
 export interface Group extends Place {

@@ -1,8 +1,8 @@
 /** What moves all resource groups alike: `auto_failback`, and the ping nodes of ipfail. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { inputFailure, Names, notNeeded, type Table, withoutReview } from "../draft.ts"
-import { clamp, truthOf } from "../pacemaker/values.ts"
 import { isPingTarget, pingKeys } from "../ping.ts"
+import { clamp, truthOf } from "../values.ts"
 import type { Directive, HaCf } from "./ha-cf.ts"
 
 export interface Placement {

@@ -6,8 +6,8 @@ import { basename, dirname } from "node:path"
 import { addressBytes, addressText, parseAddress } from "../../../../protocol/configuration/address.ts"
 import { replicatedDisk } from "../../../resources/ocf/description.ts"
 import { type Remark, remarkOf, type Table, withoutReview } from "../draft.ts"
-import { prefixOf, unitOf } from "../pacemaker/agents.ts"
-import { looksSecret } from "../pacemaker/values.ts"
+import { looksSecret } from "../secrets.ts"
+import { prefixOf, unitOf } from "../values.ts"
 import { isAddress, type Member } from "./haresources.ts"
 
 /** The entries of resource.d, with the target of each symbolic link. Undefined if it cannot be read. */

@@ -4,6 +4,7 @@
  */
 import { basename } from "node:path"
 import { storageByName } from "../../../../protocol/configuration/storage.ts"
+import { type BlockDevices, drbdDevice } from "../block-devices.ts"
 import {
   type Draft,
   type DraftService,
@@ -15,11 +16,8 @@ import {
   withoutReview,
 } from "../draft.ts"
 import { draftText } from "../draft-text.ts"
-import type { BlockDevices } from "../pacemaker/block-devices.ts"
-import { drbdDevice } from "../pacemaker/proof.ts"
-import { withinLimit } from "../pacemaker/services.ts"
-import { errorOf } from "../pacemaker/translate.ts"
 import { mainResource } from "../purpose.ts"
+import { errorOf, withinLimit } from "../validity.ts"
 import { type Group, isAddress, type Member } from "./haresources.ts"
 import { type Host, hostNamed } from "./nodes.ts"
 import { isDrbd, type Scripts, scriptName, translated } from "./resources.ts"

@@ -3,19 +3,20 @@ import { profiles } from "../../../../protocol/configuration/profiles.ts"
 import { isSpareText } from "../../../../protocol/configuration/spare-links.ts"
 import { usageFailure } from "../../../host/output.ts"
 import { watchdogSeconds } from "../../config/text/service-text.ts"
+import type { BlockDevices } from "../block-devices.ts"
 import {
   type Draft,
   type GivenLinks,
   type Imported,
+  type Input,
   inputFailure,
   reviewsOf,
   withoutReview,
 } from "../draft.ts"
 import { draftText } from "../draft-text.ts"
-import type { BlockDevices } from "../pacemaker/block-devices.ts"
-import { errorOf, type Input } from "../pacemaker/translate.ts"
-import { truthOf } from "../pacemaker/values.ts"
 import { toleranceFor } from "../profile.ts"
+import { errorOf } from "../validity.ts"
+import { truthOf } from "../values.ts"
 import { fencingOf, watchdogKeys } from "./fencing.ts"
 import { HaCf } from "./ha-cf.ts"
 import { groupsOf } from "./haresources.ts"

@@ -2,9 +2,9 @@
 import { hostname } from "node:os"
 import { action } from "../../command-line/description.ts"
 import { readInput, readInputLeniently } from "../../input.ts"
+import { BlockDevices } from "../block-devices.ts"
 import type { GivenLinks } from "../draft.ts"
 import { importOptions, runImport } from "../report.ts"
-import { BlockDevices } from "./block-devices.ts"
 import { translatePacemaker } from "./translate.ts"
 
 export const fromPacemaker = action({

@@ -1,12 +1,14 @@
 /** Chooses the kind of resource for a primitive, and translates its parameters. */
+
 import { dirname } from "node:path"
 import { parseAddress } from "../../../../protocol/configuration/address.ts"
 import { replicatedDisk } from "../../../resources/ocf/description.ts"
 import { notNeeded, type Table, withoutReview } from "../draft.ts"
+import { looksSecret } from "../secrets.ts"
+import { prefixOf, truthOf, unitOf } from "../values.ts"
 import type { Cib, Setting } from "./cib.ts"
 import { checkLevelOf, timingKeys } from "./operations.ts"
 import type { Primitive } from "./resources.ts"
-import { looksSecret, truthOf } from "./values.ts"
 
 const addressAgents = /^ocf:heartbeat:(IPaddr2?|IPv6addr)$/
 const postgresqlAgents = /^ocf:heartbeat:pgsql(ms)?$/
@@ -91,10 +93,6 @@ function whyRefused(primitive: Primitive): string | undefined {
   return replicates ? undefined : `only DRBD, Redis and PostgreSQL can be promoted, and this is ${agent}`
 }
 
-export function unitOf(type: string): string {
-  return /\.(service|target|mount|socket|timer|path|swap|automount)$/.test(type) ? type : `${type}.service`
-}
-
 /** Notes the parameter of a built-in kind, and returns its value. */
 function take(cib: Cib, primitive: Primitive, name: string, key: string): string | undefined {
   const setting = primitive.parameters.get(name)
@@ -131,14 +129,6 @@ function addressKeys(cib: Cib, primitive: Primitive): Table {
   if (nic !== undefined && label !== undefined)
     ledger.note(nic.element, "changed", "`device`, without the label", [primitive])
   return { address: `${address}/${prefix}`, device }
-}
-
-/** Reads `24` and `255.255.255.0`. */
-export function prefixOf(mask: string): number | undefined {
-  if (/^\d{1,3}$/.test(mask)) return Number(mask)
-  if (!/^\d{1,3}(\.\d{1,3}){3}$/.test(mask)) return undefined
-  const bits = mask.replaceAll(/\d+\.?/g, (byte) => Number.parseInt(byte, 10).toString(2).padStart(8, "0"))
-  return bits.length === 32 ? /^(1*)0*$/.exec(bits)?.[1]?.length : undefined
 }
 
 function postgresqlKeys(cib: Cib, primitive: Primitive): Table {

@@ -3,6 +3,7 @@
  * A mandatory constraint that has no counterpart refuses the resources that it restricts.
  */
 import { notNeeded, withoutReview } from "../draft.ts"
+import { truthOf } from "../values.ts"
 import { isAddress } from "./agents.ts"
 import type { Cib } from "./cib.ts"
 import type { Node } from "./corosync.ts"
@@ -15,7 +16,7 @@ import {
   isServiceResource,
   requirementOfRule,
 } from "./rules.ts"
-import { infinity, matcherOf, roleOf, scoreOf, truthOf } from "./values.ts"
+import { infinity, matcherOf, roleOf, scoreOf } from "./values.ts"
 import { childrenOf, type Element, subtree } from "./xml.ts"
 
 /** `dependent` runs with `on`, apart from it, or starts after it. */

@@ -1,9 +1,11 @@
 /** Which resources Pacemaker stops when another one cannot run. */
+
+import { truthOf } from "../values.ts"
 import type { Cib } from "./cib.ts"
 import type { Relation } from "./constraints.ts"
 import { connectedSets, neighboursInGroups } from "./grouping.ts"
 import type { Primitive } from "./resources.ts"
-import { roleOf, truthOf } from "./values.ts"
+import { roleOf } from "./values.ts"
 
 /** The mandatory relations among `relations`, and those that the groups of `primitives` imply. */
 export function dependencesOf(

@@ -5,12 +5,14 @@
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { unfencingAgents } from "../../../../protocol/configuration/checks/unfencing.ts"
 import { Names, notNeeded, type Table, withoutReview } from "../draft.ts"
+import { looksSecret } from "../secrets.ts"
+import { clamp, durationOf, truthOf, wordsOf } from "../values.ts"
 import type { Setting } from "./cib.ts"
 import type { Node } from "./corosync.ts"
 import { sbdQuestion } from "./options.ts"
 import type { SourceCluster } from "./placement.ts"
 import type { Primitive } from "./resources.ts"
-import { clamp, durationOf, looksSecret, matcherOf, roleOf, truthOf, wordsOf } from "./values.ts"
+import { matcherOf, roleOf } from "./values.ts"
 import type { Element } from "./xml.ts"
 
 interface Device {

@@ -8,6 +8,7 @@
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { storageByName } from "../../../../protocol/configuration/storage.ts"
 import { withoutReview } from "../draft.ts"
+import { truthOf } from "../values.ts"
 import { isAddress } from "./agents.ts"
 import type { Cib } from "./cib.ts"
 import type { Relation } from "./constraints.ts"
@@ -16,7 +17,7 @@ import { inStartOrder } from "./grouping.ts"
 import { reactionOf } from "./operations.ts"
 import type { SourceCluster } from "./placement.ts"
 import type { Primitive } from "./resources.ts"
-import { infinity, scoreOf, truthOf } from "./values.ts"
+import { infinity, scoreOf } from "./values.ts"
 
 export interface Minor {
   readonly importance: "preferred" | "optional"

@@ -1,8 +1,8 @@
 /** Asks about the differences from Pacemaker that change where a service runs, or what protects its data. */
 import type { DraftService } from "../draft.ts"
+import { truthOf } from "../values.ts"
 import type { Settings } from "./cib.ts"
 import type { Primitive } from "./resources.ts"
-import { truthOf } from "./values.ts"
 
 export function lossesOf(
   { name, keys }: DraftService,

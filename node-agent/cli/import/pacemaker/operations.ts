@@ -2,9 +2,10 @@
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { defaults as ownDefaults } from "../../../../protocol/configuration/profiles.ts"
 import { notNeeded, type Table, withoutReview } from "../draft.ts"
+import { clamp, durationOf, truthOf } from "../values.ts"
 import type { Cib, Setting } from "./cib.ts"
 import type { Primitive } from "./resources.ts"
-import { clamp, durationOf, roleOf, truthOf } from "./values.ts"
+import { roleOf } from "./values.ts"
 import { childrenOf, type Element } from "./xml.ts"
 
 export interface Operation {

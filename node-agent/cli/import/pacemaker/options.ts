@@ -1,10 +1,10 @@
 /** The parts of the CIB that concern the whole cluster: its properties, nodes, alerts and access rules. */
 import { type Explanation, notNeeded } from "../draft.ts"
+import { truthOf } from "../values.ts"
 import type { Cib, Settings } from "./cib.ts"
 import type { Node } from "./corosync.ts"
 import type { Judgement } from "./kept.ts"
 import type { Owner } from "./ledger.ts"
-import { truthOf } from "./values.ts"
 import { childrenOf } from "./xml.ts"
 
 export const noUtilization = "placement does not consider capacity"

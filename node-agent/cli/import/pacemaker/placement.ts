@@ -3,13 +3,14 @@
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { storageByName } from "../../../../protocol/configuration/storage.ts"
 import { type Explanation, notNeeded, remarkOf, type Table, withoutReview } from "../draft.ts"
+import { clamp, durationOf, truthOf } from "../values.ts"
 import type { Cib, Settings } from "./cib.ts"
 import type { Location } from "./constraints.ts"
 import type { Node } from "./corosync.ts"
 import type { Arrangement } from "./importance.ts"
 import type { Judgement, KeptKind } from "./kept.ts"
 import type { Primitive } from "./resources.ts"
-import { clamp, durationOf, infinity, roleOf, scoreOf, sumOfScores, truthOf } from "./values.ts"
+import { infinity, roleOf, scoreOf, sumOfScores } from "./values.ts"
 import { subtree } from "./xml.ts"
 
 export interface SourceCluster {

@@ -1,10 +1,11 @@
 /** Decides whether the gate is enough to fence a service. */
+
 import { storageByName } from "../../../../protocol/configuration/storage.ts"
 import { kinds } from "../../../resources/kinds.ts"
 import { replicatedDisk } from "../../../resources/ocf/description.ts"
+import { type BlockDevices, drbdDevice } from "../block-devices.ts"
 import type { Table } from "../draft.ts"
 import { agentOf, isOcfAgent } from "./agents.ts"
-import type { BlockDevices } from "./block-devices.ts"
 import type { Primitive } from "./resources.ts"
 
 /** Whether the gate stops everything that the service does, or DRBD stops its writes. */
@@ -42,9 +43,6 @@ export function storageQuestions(
 function hasDrbd([first]: readonly Primitive[]): boolean {
   return first?.form === "promotable" && agentOf(first) === replicatedDisk
 }
-
-/** A volume group may be called `drbdpool`, so the beginning of a path proves nothing. */
-export const drbdDevice = /^\/dev\/drbd(\d+|_[\w-]+|\/by-(res|disk)(\/\w[\w.:-]*)+)$/
 
 /** The members that may use other storage than the DRBD resource, which is the first. */
 function doubtfulAmong(

@@ -3,10 +3,10 @@
  * clone and the defaults.
  */
 import { type Explanation, notNeeded, withoutReview } from "../draft.ts"
+import { truthOf } from "../values.ts"
 import type { Cib, Settings } from "./cib.ts"
 import type { Owner } from "./ledger.ts"
 import { noUtilization } from "./options.ts"
-import { truthOf } from "./values.ts"
 import { childrenOf, type Element, subtree } from "./xml.ts"
 
 export interface Primitive extends Owner {

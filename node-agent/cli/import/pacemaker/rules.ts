@@ -5,11 +5,12 @@
 import { deviceName } from "../../../../protocol/configuration/values.ts"
 import { type Table, withoutReview } from "../draft.ts"
 import { isPingTarget, pingKeys } from "../ping.ts"
+import { clamp, durationOf, truthOf, wordsOf } from "../values.ts"
 import { agentOf } from "./agents.ts"
 import type { Cib } from "./cib.ts"
 import { operationOf } from "./operations.ts"
 import type { Primitive } from "./resources.ts"
-import { clamp, durationOf, infinity, roleOf, scoreOf, truthOf, wordsOf } from "./values.ts"
+import { infinity, roleOf, scoreOf } from "./values.ts"
 import type { Element } from "./xml.ts"
 
 export interface Condition {

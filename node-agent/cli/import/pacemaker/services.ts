@@ -2,11 +2,13 @@
  * Builds the services. A service enters the draft only whole, after all that it depends on, and only if the
  * draft still passes `config check` with it.
  */
+
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
+import type { BlockDevices } from "../block-devices.ts"
 import { type DraftService, Names, type Table, withoutReview } from "../draft.ts"
 import { mainResource } from "../purpose.ts"
+import { withinLimit } from "../validity.ts"
 import { isAddress, isOcfAgent, questionsOf, resourceKeys } from "./agents.ts"
-import type { BlockDevices } from "./block-devices.ts"
 import type { Cib, Setting } from "./cib.ts"
 import type { Constraints, Location, Relation } from "./constraints.ts"
 import { stoppedAmong, withoutStoppedParts } from "./dependence.ts"
@@ -321,24 +323,4 @@ function fencingKeys(
     if (!replicas || whyInvalid({ services: [service], checks: [] }) === undefined) return gated
   }
   return { replicas, proof: nodes.every((node) => fenced.has(node)) ? "operator" : "watchdog" }
-}
-
-/** If there are too many resources, neighbouring virtual IPs of one interface become one resource. */
-export function withinLimit(resources: readonly Table[]): readonly Table[] {
-  if (resources.length <= bounds.resources) return resources
-  const merged: Table[] = []
-  for (const resource of resources) {
-    const last = merged.at(-1)
-    if (
-      last === undefined ||
-      !("address" in last && "address" in resource) ||
-      last.device !== resource.device
-    )
-      merged.push(resource)
-    else {
-      const addresses = [last.addresses ?? last.address, resource.address].flat()
-      merged[merged.length - 1] = { ...last, address: undefined, addresses }
-    }
-  }
-  return merged
 }

@@ -1,11 +1,10 @@
 /** Makes the draft and the ledger from the texts of corosync.conf and the CIB. Only `machine` does I/O. */
-import { hazardRefusals } from "../../../../protocol/configuration/checks/hazards.ts"
-import { readConfigText, sha256Hex } from "../../../host/files/toml-file.ts"
+
 import { usageFailure } from "../../../host/output.ts"
-import { kinds } from "../../../resources/kinds.ts"
-import { type Draft, type GivenLinks, type Imported, notNeeded, reviewsOf } from "../draft.ts"
+import type { BlockDevices } from "../block-devices.ts"
+import { type Draft, type GivenLinks, type Imported, type Input, notNeeded, reviewsOf } from "../draft.ts"
 import { draftText } from "../draft-text.ts"
-import type { BlockDevices } from "./block-devices.ts"
+import { errorOf } from "../validity.ts"
 import { Cib } from "./cib.ts"
 import { Constraints } from "./constraints.ts"
 import { readMembership } from "./corosync.ts"
@@ -16,11 +15,6 @@ import { readResources } from "./resources.ts"
 import { isSensor, isServiceResource } from "./rules.ts"
 import { buildServices } from "./services.ts"
 import { childrenOf } from "./xml.ts"
-
-export interface Input {
-  readonly file: string
-  readonly text: string
-}
 
 export interface Translation extends Imported {
   readonly kept: ReadonlySet<KeptKind>
@@ -75,10 +69,4 @@ export function translatePacemaker(
     ledger: entries,
     kept: cib.ledger.kept,
   }
-}
-
-export function errorOf(text: string): string | undefined {
-  const read = readConfigText(text, sha256Hex)
-  if (read.kind === "ok") return hazardRefusals(undefined, read.value, kinds)[0]
-  return read.error.map(({ key, message }) => `${key.replace(/^\w+\[\d+\]\./, "")}: ${message}`)[0]
 }

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest"
+import { BlockDevices } from "../../../../node-agent/cli/import/block-devices.ts"
 import type { Imported } from "../../../../node-agent/cli/import/draft.ts"
 import { draftText } from "../../../../node-agent/cli/import/draft-text.ts"
 import {
   type HeartbeatFiles,
   translateHeartbeat,
 } from "../../../../node-agent/cli/import/heartbeat/translate.ts"
-import { BlockDevices } from "../../../../node-agent/cli/import/pacemaker/block-devices.ts"
 import { toleratedPause } from "../../../../node-agent/cli/import/profile.ts"
 import { readEditedText } from "../../../../node-agent/host/files/toml-file.ts"
 import { valid } from "../../../../node-agent/host/output.ts"

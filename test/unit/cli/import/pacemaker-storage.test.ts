@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
 import { afterAll, expect, it } from "vitest"
-import { BlockDevices } from "../../../../node-agent/cli/import/pacemaker/block-devices.ts"
+import { BlockDevices } from "../../../../node-agent/cli/import/block-devices.ts"
 import { cibOf, corosyncConf, importPacemaker } from "../../../support/migration/cib.ts"
 import { ip, mount, ocf, onDrbd } from "../../../support/migration/cib-cases.ts"
 

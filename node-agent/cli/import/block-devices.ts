@@ -1,11 +1,14 @@
 /**
- * Tells from /dev and /sys whether storage lies entirely on a DRBD resource, which the CIB does not say. Only
+ * Tells from /dev and /sys whether storage lies entirely on a DRBD resource, which no input file says. Only
  * the primary has the volumes active. On any other machine, and in doubt, the answer is no.
  */
 import { realpathSync } from "node:fs"
 import { basename, join } from "node:path"
-import { tryOr } from "../../../../protocol/result.ts"
-import { listOptional, readOptional } from "../../../host/kernel/optional-files.ts"
+import { tryOr } from "../../../protocol/result.ts"
+import { listOptional, readOptional } from "../../host/kernel/optional-files.ts"
+
+/** A volume group may be called `drbdpool`, so the beginning of a path proves nothing. */
+export const drbdDevice = /^\/dev\/drbd(\d+|_[\w-]+|\/by-(res|disk)(\/\w[\w.:-]*)+)$/
 
 export class BlockDevices {
   readonly #host: string
