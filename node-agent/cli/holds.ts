@@ -46,7 +46,7 @@ async function isHeld(directory: string, service: ServiceName): Promise<boolean>
   if (age === undefined && hasSocket)
     throw new CommandFailure(
       cannotTell,
-      `this node has no service ${service}: the name is wrong, it is a clone, or its key nodes leaves this node out`,
+      `this node has no service ${service}: the name is wrong, it is a clone, or this node is not in the service's list of nodes`,
     )
   // A deadline from before the last boot is a time on another clock.
   if (age === undefined || age > 1000 * uptime()) throw noAgent

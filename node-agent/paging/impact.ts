@@ -84,8 +84,10 @@ export function impactOf(status: NodeStatus, { places }: Moves, now: number): st
     states.toSorted((a, b) => a.rank - b.rank),
     ({ words }) => words.one,
   )
-  const sentences = [...alike].map(([one, same]) => {
-    return `${named(same.map(({ name }) => name))} ${same.length === 1 ? one : same[0]?.words.many}.`
+  const sentences = [...alike].map(([one, same], index) => {
+    const names = same.map(({ name }) => name)
+    const subject = named(names, index === 0 ? "services" : "other services")
+    return `${subject} ${same.length === 1 ? one : same[0]?.words.many}.`
   })
   return sentences.join(" ")
 }

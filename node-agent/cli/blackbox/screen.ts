@@ -20,7 +20,7 @@ export function flightLines(record: FlightRecord): readonly string[] {
   const names = state === undefined ? new Map() : namesOf(state)
   return [
     `${cluster}  node ${node}, kept ${new Date(wall).toISOString()} (${reason}), ${steps} steps`,
-    "times in milliseconds before it was kept",
+    "times in milliseconds before the record was saved",
     "",
     ...record.segments.flatMap((segment) =>
       segment.steps.flatMap((step) => stepLines(step, step.at - monotonic, names)),

@@ -51,6 +51,8 @@ export interface Change {
   readonly isByHand?: true
   /** It is a success if nothing differs. */
   readonly mayBeSame?: true
+  /** It only adds or removes services that never start, so a forecast of their failover would mislead. */
+  readonly isTrial?: true
   /** The result of `preflight`, if the command has already asked the nodes. */
   readonly findings?: readonly NodeFindings[]
 }
@@ -145,7 +147,9 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const next = isPossible ? read.value : active
   await refuseMirrorChanges(active, next, mirrorAsker(runtimeDirectory))
   const findings = change.findings ?? (await preflight({ active, next, text }, runtimeDirectory))
-  const outlook = failoverChanges(active, next, findings, isPossible ? clusterFactsIn(status) : {})
+  const outlook = change.isTrial
+    ? { losses: [], changes: [] }
+    : failoverChanges(active, next, findings, isPossible ? clusterFactsIn(status) : {})
   const dead = unrunnable(next, findings)
   for (const line of outlook.losses) print(line)
   if (steps.length > 1) print(`the change takes ${steps.length} steps, each with its own version`)

@@ -69,7 +69,8 @@ export async function refuseDuplicates(
   // The machine may be a node, and then `--force` does not help.
   await refuseNodeAddresses(active, next, runtimeDirectory)
   const verdict = `${service} was not added, because ${duplicates.join(", and ")}`
-  const advice = "Choose an unused address. To take this one over, add --force, and then remove it there."
+  const advice =
+    "Choose an unused address. To take this one over, add --force, and then remove it from the other machine."
   throw failure(`${verdict}\n${advice}`)
 }
 

@@ -110,7 +110,7 @@ async function serviceLines(
     throw new CommandFailure(
       cause instanceof Forbidden ? cause.status : exitStatus.failed,
       `cannot tell whether ${JSON.stringify(name)} is a service: ${cause.message}\n` +
-        `It is no term or reason; ${near === undefined ? "`quorumbeat explain` lists them" : `did you mean ${near}?`}`,
+        `It is not a known term or reason; ${near === undefined ? "`quorumbeat explain` lists them" : `did you mean ${near}?`}`,
     )
   })
   const service = answer?.status.services.find((each) => each.name === name)

@@ -11,7 +11,7 @@ import type { NodeStatus, ServiceEntry } from "../../status/report/status.ts"
 import { doubtBetweenSites } from "../../status/verdict/links.ts"
 import { checkLines } from "../../status/verdict/services/checks.ts"
 import { idleAtHolder, standbyLines, standbysIn } from "../../status/verdict/whereabouts.ts"
-import { duration, timeText } from "../../status/verdict/words.ts"
+import { duration, shownReason, timeText } from "../../status/verdict/words.ts"
 import { keepRecordAt } from "../agent-client.ts"
 import { agentFor } from "../site-agent.ts"
 
@@ -58,7 +58,8 @@ export async function explainService(
 }
 
 export function currentLines(status: NodeStatus, service: ServiceEntry): readonly string[] {
-  const { name, state, owner, reason, unable = [], failures = [], preferred } = service
+  const { name, state, owner, unable = [], failures = [], preferred } = service
+  const reason = shownReason(service)
   if (service.reason_code === "no-ticket" && owner === undefined)
     return [
       placeElsewhere(service),
@@ -74,7 +75,7 @@ export function currentLines(status: NodeStatus, service: ServiceEntry): readonl
       ? `${name} is not running at this site: it is ${state}`
       : `${name} is ${state} on ${owner}`
   return [
-    `${where}${reason === undefined ? "" : `, because: ${reason}`}.`,
+    `${where}${reason === undefined || where.endsWith(reason) ? "" : `, because: ${reason}`}.`,
     ...preferenceLines(preferred, owner),
     ...checkLines(status, name).map((line) => `Its ${line}.`),
     ...unable.map(({ node, detail }) => `${node} cannot run it: ${detail}.`),

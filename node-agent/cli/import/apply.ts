@@ -75,7 +75,7 @@ Repeating it changes nothing.`,
       throw failure(
         `nothing was changed, because ${[...doubtful].join(", ")} cannot run every service, or did not answer. Fix that, or add --yes --force`,
       )
-    if (isApplied) print(`the cluster already has everything of ${file}`)
+    if (isApplied) print(`the cluster already has everything in ${file}`)
     if (yes && !isApplied && !partial) await refuseOldCluster(runtimeDirectory)
     const services = next.services.filter(({ name, require }) => names.includes(name) && require?.length)
     let isPassedByAll = true

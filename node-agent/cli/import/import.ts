@@ -18,7 +18,7 @@ kept, changed, lost or refused. It copies no password and runs no script. For th
 
 Up to here the new cluster has no services, and runs beside the old one. The cut-over is:
 
-  on both:  systemctl disable --now keepalived
+  on both:  systemctl disable --now keepalived && systemctl mask keepalived
   on a:     quorumbeat import apply draft.toml --yes`,
   exitStatus:
     "0 the draft is complete; 1 it lacks what depends on a refused setting; 2 usage error or unreadable input, and no draft.",

@@ -68,7 +68,9 @@ export async function runImport(source: Source, values: Values<typeof importOpti
     [
       `settings: ${counts.join(", ")}`,
       `${values.output}: written, with the services: ${services}`,
-      ...(isRefused ? ["The draft is INCOMPLETE: what depends on a refused setting is not in it."] : []),
+      ...(isRefused
+        ? ["The draft is INCOMPLETE: it lacks everything that depends on a refused setting."]
+        : []),
     ],
     steps,
   ]

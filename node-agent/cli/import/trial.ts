@@ -87,7 +87,7 @@ async function change(wanted: string, { file, runtimeDirectory }: Trial): Promis
   const { text: current, active } = await currentFile(runtimeDirectory)
   if (withVersion(wanted, active.version) === current) return
   const text = withVersion(wanted, active.version + 1)
-  await applyText({ text, file, runtimeDirectory, findings: [] }, { yes: true })
+  await applyText({ text, file, runtimeDirectory, findings: [], isTrial: true }, { yes: true })
 }
 
 /** `aliasOf` gives the name that a check has in the cluster. No result counts as a failure. */

@@ -67,7 +67,7 @@ export async function extendTicket(
     if (names.length === 0) return
     if (!yes)
       await confirmed(
-        `this stops ${names.join(", ")} for a few seconds, because the ticket gets other voters`,
+        `this stops ${names.join(", ")} for a few seconds, because the set of sites that vote on the ticket changes`,
       )
     // Between the two versions, no node's file has the services.
     replaceFileNow(copy, file.text, { mode: 0o600, survives: "replacement" })
@@ -259,7 +259,7 @@ function leftBehind({ name, nodes, replicas }: ServiceConfig, active: ClusterCon
   const advice =
     replicas === true
       ? `prepare its replicas there, then add those nodes to its \`nodes\` and set other_sites = "in-sync"`
-      : "add that site's nodes to its `nodes` if it should"
+      : "add that site's nodes to its `nodes` if it should run there"
   return [`service ${name} does not run at ${site}, so it is down while ${site} holds the ticket: ${advice}`]
 }
 

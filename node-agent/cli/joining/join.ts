@@ -263,7 +263,7 @@ function invitationOf(text: string): Invitation {
 }
 
 function checkWelcome(
-  { program, versions, now, node, nodes }: Welcome,
+  { program, versions, now, node, nodes, isReplacement }: Welcome,
   name: string,
   isRepeated: boolean,
 ): void {
@@ -277,7 +277,8 @@ function checkWelcome(
       `the cluster already has a node ${name}; choose another name with --node, or run ` +
         `\`quorumbeat invite --replace ${name}\` on ${node} if this machine replaces that node`,
     )
-  print(`name        ok: ${name} ${isRepeated ? "has the key of this machine" : "is free"}`)
+  const asNew = isReplacement ? `this machine replaces ${name}` : `${name} is free`
+  print(`name        ok: ${isRepeated ? `${name} has the key of this machine` : asNew}`)
   const difference = Math.abs(wallNow() - now)
   // A node's first incarnation number comes from the clock (SPEC D3). One that is too low would look stale.
   if (now - wallNow() > clockBehindMax)

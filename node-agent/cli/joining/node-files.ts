@@ -66,5 +66,5 @@ export async function prepareState(
   const origin = isRunning ? { configurationForgot: true } : {}
   await replaceState(directory, { ...freshState(config, self, wallNow()), ...origin })
   noteChange()
-  print(`${path}: written, marked as fresh`)
+  print(`${path}: written for a new node`)
 }

@@ -5,7 +5,6 @@
 
 import { assert } from "../../../protocol/assert.ts"
 import { printable } from "../../../protocol/printable.ts"
-import type { CommandResult } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { exitStatus, failure, print, usageFailure } from "../../host/output.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
@@ -28,6 +27,7 @@ import {
 } from "../command-line/description.ts"
 import { onTerminal } from "../interruption.ts"
 import { watchMove } from "./move-wait.ts"
+import { orderText } from "./order-text.ts"
 import { checkTargetSite } from "./target-site.ts"
 
 interface OperatorAction<Described extends Options, Names extends readonly string[]>
@@ -80,17 +80,11 @@ export function coreAction<const Described extends Options, const Names extends 
       const result = await withAgent(first, () => commandAgent(directory, command))
       for (const agent of others) await withAgent(agent, () => commandAgent(directory, command))
       await settle?.(words, directory)
-      show(result, () => [result.message, ...storedLine(result)].join("\n"))
+      show(result, () => orderText(command, String(words.at(-1)), result.message))
       if (awaitEffect !== undefined) print(await awaitEffect())
       return exitStatus.done
     },
   })
-}
-
-function storedLine(result: CommandResult): readonly string[] {
-  const reach = result.kind === "done" ? result.reach : undefined
-  const holders = [...(reach?.nodes ?? []), ...(reach?.witness ? ["the witness"] : [])]
-  return holders.length === 0 ? [] : [`stored on ${holders.join(", ")}`]
 }
 
 async function confirmedOn(
@@ -105,7 +99,9 @@ async function confirmedOn(
   const before = await lookAtAll()
   await confirmed(risk)
   if ((await lookAtAll()).some((now, index) => now === undefined || now !== before[index]))
-    throw failure("the situation has changed; nothing was done")
+    throw failure(
+      "the situation has changed since the question was asked, so nothing was done; check quorumbeat status, and repeat the command",
+    )
 }
 
 /** An action that needs several requests to the agent. */

@@ -199,7 +199,7 @@ async function carryOut(
           originals: plan.mirror?.originals,
         })
       : undefined
-  const notice = `still waiting for the first start of ${name}, to put back what ran before if it fails; Ctrl-C ends that`
+  const notice = `still waiting for the first start of ${name}, to restore the previous setup if the start fails; press Ctrl-C again to stop waiting`
   await uninterruptedOnceCommitted(notice, async (commit) => {
     let disables = false
     const confirm = async (): Promise<void> => {

@@ -7,6 +7,7 @@ import type { ServiceEntry } from "../../status/report/status.ts"
 import { logAdvice } from "../../status/verdict/advice/advice.ts"
 import { pointerProblems } from "../../status/verdict/services/pointers.ts"
 import { judge } from "../../status/verdict/verdict.ts"
+import { shownReason, stateText } from "../../status/verdict/words.ts"
 import { fetchStatus, withAgent } from "../agent-client.ts"
 import { freshStatus } from "../config/ordering.ts"
 import { agentAt } from "../site-agent.ts"
@@ -58,7 +59,7 @@ async function awaitMove(
   for (;;) {
     const service = (await freshStatus(runtimeDirectory)).services.find((each) => each.name === name)
     if (service === undefined) throw failure(`${name} was removed`)
-    const { state, owner, reason, reason_code, down } = service
+    const { state, owner, reason_code, down } = service
     const isRunning = state === "running" && reason_code === undefined
     const now = performance.now()
     if (isRunning && owner === target) {
@@ -76,7 +77,9 @@ async function awaitMove(
     if (!isAtRest) restsSince = now
     const hasEnded = isAtRest && (hasFailed || now - restsSince > restTime)
     if (hasEnded || now - from > timeout) {
-      const where = isRunning ? `runs on ${owner}` : `is ${[state, reason].filter(Boolean).join(": ")}`
+      const where = isRunning
+        ? `runs on ${owner}`
+        : `is ${stateText({ state, owner, reason: shownReason(service) })}`
       if (hasFailed)
         throw new FailedMove(`${name} failed on ${target}, and ${where}. ${logAdvice([target]).fix}`)
       throw failure(`${name} has not moved to ${target} yet, and ${where}; see quorumbeat explain ${name}`)

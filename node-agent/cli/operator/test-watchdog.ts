@@ -43,7 +43,7 @@ the watchdog. After the boot, the status shows the result, and \`node online\` e
     const { status, host } = await fetchFreshStatus(directory)
     const { id, name, standby } = status.node
     if (named !== undefined && named !== name && named !== String(id))
-      throw usageFailure(`this is ${name}, not ${named}; run the command on the node that it should reset`)
+      throw usageFailure(`this is ${name}, not ${named}; run the command on the node that you want to reset`)
     const trial = await askCore(directory, { kind: "watchdog-test", isTrial: true, isForced: force })
     if (trial.kind === "refused") throw new Refusal(trial)
     if (

@@ -43,7 +43,7 @@ export async function install(token: string, values: InstallValues): Promise<num
     return exitStatus.done
   }
   const { milliseconds, address } = await postOnce(enrolment, node)
-  print(`the witness answered a post of node ${node} in ${milliseconds} ms`)
+  print(`the witness answered a request from node ${node} in ${milliseconds} ms`)
   for (const warning of routeWarnings(await hopsTo(enrolment.url, address), partsOf(corosync))) warn(warning)
   return exitStatus.done
 }
@@ -111,7 +111,7 @@ export async function postOnce(enrolment: Enrolment, node: number): Promise<Tria
     Object.entries(pathAdvice).find(([fault]) => fault === posted.error)?.[1].advice ??
     networkAdvice
   throw failure(
-    `a post of node ${node} to the witness at ${enrolment.url} failed (${posted.error}); ${advice}`,
+    `a request from node ${node} to the witness at ${enrolment.url} failed (${posted.error}); ${advice}`,
   )
 }
 

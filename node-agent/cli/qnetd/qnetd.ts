@@ -160,7 +160,8 @@ the saved witness, and with - it reads the invitation from standard input.`,
     }),
     device,
     install: action({
-      summary: "store the settings from the token, start the service and post once; run it on every node",
+      summary:
+        "store the settings from the token, start the service and test the witness; run it on every node",
       changes: true,
       notes: "With - as TOKEN, the token is read from standard input.",
       words: ["TOKEN"],

@@ -15,5 +15,5 @@ export function isLeaving({ reason_code }: ServicePlacement): boolean {
 export function describe(service: ServicePlacement): string {
   const { name, state, owner } = service
   const reason = shownReason(service)
-  return `${name} is ${state}${owner === undefined ? "" : ` on ${owner}`}${reason === undefined ? "" : ` (${reason})`}`
+  return `${name} is ${state}${owner === undefined ? "" : ` on ${owner}`}${reason === undefined || reason === `${state} on ${owner}` ? "" : ` (${reason})`}`
 }

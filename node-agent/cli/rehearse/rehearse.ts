@@ -48,7 +48,7 @@ interface Report {
 const neverTested = [
   "the program's data, which is not compared between the nodes",
   "the content of answers beyond a greeting or the front page; a health check can test that",
-  "whether the service needs something on its old node that it did not use during the visit",
+  "whether the service needs something on its old node that it did not use during the rehearsal",
   "clients outside the nodes' own network: how the target itself routes and filters them, and the routers and firewalls on their way",
   "the server's own access rules, which may admit the nodes but refuse real clients",
 ]

@@ -37,11 +37,11 @@ export function whyWitnessIsNeeded(node: ChangeState, view: View): string | unde
   const absent = [...voters].filter((id) => !view.members.includes(id))
   if (absent.length > 0) {
     const names = absent.map((id) => config.nodes.find((each) => each.id === id)?.name ?? `node ${id}`)
-    return `all nodes must be up to do without it: start ${names.join(", ")}, or ${offline}`
+    return `all nodes must be up to do without the witness: start ${names.join(", ")}, or ${offline}`
   }
   if (view.standing.kind !== "majority-alone" || view.recordLost.length > 0)
     return "a node has lost its state: wait until it has its vote again"
-  return takesHolds(node) ? undefined : "agents before 0.3.0 cannot do without it: upgrade them"
+  return takesHolds(node) ? undefined : "agents before 0.3.0 cannot do without the witness: upgrade them"
 }
 
 const offline =

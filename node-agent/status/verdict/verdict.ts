@@ -8,6 +8,8 @@ import { remedyIn } from "../../../protocol/released-texts.ts"
 import { type Advice, command, type Remedy, remedy } from "../../../protocol/remedy.ts"
 import type { Outcome, VerdictSummary } from "../../../protocol/verdict.ts"
 import { onThisNode, type Viewpoint } from "../../../protocol/verdict.ts"
+import { inWords } from "../../../protocol/wording.ts"
+import { partsOf } from "../../core/quorum/witness-trouble.ts"
 import type { StatusAnswer } from "../report/answer.ts"
 import { logAdvice, unableAdvice } from "./advice/advice.ts"
 import { faultsIn } from "./faults.ts"
@@ -105,7 +107,8 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
     const { reason } = status.witness
     const isRefused = ["refused:counter-not-rising", "node-runs-elsewhere", "restored"].includes(reason ?? "")
     const fix = isRefused ? undefined : withForceAdvice(status, quorumAdvice(status.rights.voice))
-    return noRights(problemOf({ code: "no-quorum", remedy: fix }, from), ...faultsIn(answer, from))
+    const detail = isRefused ? undefined : unreachedVoters(status)
+    return noRights(problemOf({ code: "no-quorum", detail, remedy: fix }, from), ...faultsIn(answer, from))
   }
   const isForced = status.forced?.here === true
   const found = {
@@ -139,6 +142,19 @@ function seemsRemoved({ witness, rights, sites, peers, node }: StatusAnswer["sta
   return isCutOff && !rights.mandates.some(({ held }) => held)
 }
 
+/** For example `cannot reach a2 or the witness`. A witness that refuses this node has been reached. */
+function unreachedVoters({ node, peers, witness }: StatusAnswer["status"]): string | undefined {
+  const down = peers
+    .filter(({ site, state }) => site === node.site && state === "down")
+    .map(({ name }) => name)
+  const isWitnessLost = witness.state === "unreachable" && partsOf(witness.reason ?? "").code !== "refused"
+  const voters = [
+    ...(down.length > 3 ? [`${down.length} nodes`] : down),
+    ...(isWitnessLost ? ["the witness"] : []),
+  ]
+  return voters.length === 0 ? undefined : `cannot reach ${inWords(voters, "or")}`
+}
+
 function quorumAdvice(quorum: StatusAnswer["status"]["rights"]["voice"]): string {
   const { witness_vote_free_in_ms: voteFreeIn, without_record: forgetful } = quorum
   if (forgetful !== undefined)
@@ -146,7 +162,7 @@ function quorumAdvice(quorum: StatusAnswer["status"]["rights"]["voice"]): string
   if (voteFreeIn === undefined)
     return "Start the other nodes of the site, or repair the connection to them or to the witness."
   const seconds = Math.ceil(voteFreeIn / 1_000)
-  return `Other nodes of the site hold the witness's vote. If they are down, it is free in ${seconds} s. Otherwise repair the connection to them.`
+  return `Other nodes of the site hold the witness's vote. If they are down, the vote is free in ${seconds} s. Otherwise repair the connection to them.`
 }
 
 /** Time in ms after a status until the first of its rights expires, unless it is renewed. */
@@ -265,7 +281,7 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | u
   if (reason_code === "needs-confirmation") {
     const [only, ...others] = service.reason_nodes ?? []
     if (status.peers.some((peer) => peer.state === "alive" && service.reason_nodes?.includes(peer.name)))
-      return remedy`It starts once all these nodes are up and have stopped it. Otherwise make sure that none runs it, then run for each: ${command("quorumbeat fence confirm NODE --yes")}`
+      return remedy`The service starts once all these nodes are up and have stopped it. Otherwise make sure that none runs it, then run for each: ${command("quorumbeat fence confirm NODE --yes")}`
     return only === undefined || others.length > 0
       ? remedy`Make sure that these nodes are off, then run ${command("quorumbeat fence confirm NODE --yes")}.`
       : remedy`Make sure that ${only} is off, then run ${command(`quorumbeat fence confirm ${only} --yes`)}.`
@@ -287,7 +303,7 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | u
     return remedy`${logAdvice(failures.map(({ node }) => node))} Then run ${command(`quorumbeat service cleanup ${name}`)}.`
   // The other nodes then report a duplicate, whose advice is to remove the node's own address.
   const obstacle = unable.find(({ cause }) => cause === "own-address") ?? unable[0]
-  return obstacle === undefined ? endOfStandby(service) : unableAdvice(obstacle.cause)
+  return obstacle === undefined ? endOfStandby(service) : unableAdvice(obstacle.cause, name)
 }
 
 function endOfStandby({ excluded }: Service): Advice | undefined {

@@ -6,12 +6,24 @@ export function duration(time: number): string {
   return time < 1_000 ? `${Math.round(time)} ms` : `${(time / 1_000).toFixed(1)} s`
 }
 
-/** Why a service does not run. The JSON keeps the released word for a missing ticket. */
+/** Why a service does not run. The JSON keeps the released words for a missing ticket or quorum. */
 export function shownReason({
   reason,
   reason_code: code,
 }: Pick<NodeStatus["services"][number], "reason" | "reason_code">): string | undefined {
+  if (code === "no-quorum") return "no quorum"
   return code === "no-ticket" ? reasonText({ code }) : reason
+}
+
+/** For example `blocked on a1: REASON`. A reason that is the state with its node is not said twice. */
+export function stateText(service: {
+  readonly state: string
+  readonly owner?: string | undefined
+  readonly reason?: string | undefined
+}): string {
+  const { state, owner, reason } = service
+  const where = owner ? `${state} on ${owner}` : state
+  return !reason || reason === where ? where : `${where}: ${reason}`
 }
 
 /** An operator has stopped the service, and only maintenance keeps it on its node (SPEC S17). */

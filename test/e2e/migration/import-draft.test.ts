@@ -93,7 +93,9 @@ it("the cluster runs beside keepalived, and takes the address only when keepaliv
   })
   await machines.must("a2", "sed s,/bin/true,/bin/false, draft.toml >failing.toml")
   const stranded = { status: 1, output: expect.stringContaining("no node passes the required checks of web") }
-  expect(await machines.on("a2", "quorumbeat import apply failing.toml --run-checks")).toMatchObject(stranded)
+  const trial = await machines.on("a2", "quorumbeat import apply failing.toml --run-checks")
+  expect(trial).toMatchObject(stranded)
+  expect(trial.output).not.toContain("NOT SURVIVED")
   await until("the trial has left no service and no check", async () => {
     const { status } = (await machines.status("a2")) ?? {}
     return status?.services.length === 0 && status.checks === undefined

@@ -37,7 +37,9 @@ it("[O9] a database is moved, restarted, copied and removed from the other site"
   const first = (await sites.whole()).name
   const second = first === "a1" ? "b1" : "a1"
   const name = (await database.shown())?.name
-  expect(await given(second, `service move ${name} ${second} --once`)).toBe("ticket-move is ordered\n")
+  expect(await given(second, `service move ${name} ${second} --once`)).toBe(
+    `order accepted: ${name} will move with its ticket to ${second}\n`,
+  )
   await expect.poll(async () => (await sites.writer()).name, { timeout: 60_000 }).toBe(second)
   await sites.whole()
   expect(await given(first, `service restart ${name}`)).toContain(`${second}: restarted, takes writes`)

@@ -24,7 +24,7 @@ it("[FQ10] the replica is promoted only after accept-loss, and the old primary f
     .toContain(`${name} is not promoted`)
   await expect.poll(() => type("status"), polling).toContain(`accept-loss ${name}`)
   expect(await ask(machines.of(survivor), "SELECT pg_is_in_recovery()")).toEqual(["t"])
-  expect(await type(`service accept-loss ${name} ${survivor} --yes`)).toContain("is ordered")
+  expect(await type(`service accept-loss ${name} ${survivor} --yes`)).toContain("order accepted")
   expect((await sites.writer()).name).toBe(survivor)
   await cluster.witness.start()
   await cluster.turnOn(lost)

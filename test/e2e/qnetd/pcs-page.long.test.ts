@@ -34,7 +34,7 @@ it("without root SSH, setup names the way, and that way keeps quorum", async () 
   expect(refusal).toEqual({ status: 1, output: expect.stringMatching(/n2: root cannot log in .* --no-ssh/) })
   const [first = "", installed] = await hosts.follow(blocks.slice(0, -1), invitation)
   token = /qbq1[\w-]+/.exec(first)?.[0] ?? ""
-  expect(installed).toContain("the witness answered a post of node 2")
+  expect(installed).toContain("the witness answered a request from node 2")
   await hosts.haveVotes(pair, 3)
   expect(hosts.logsOf("n1").split("non-primary")).toHaveLength(logged)
 })
@@ -43,7 +43,7 @@ it("install fails if its post does", async () => {
   hosts.of("n2").ip(`route add prohibit ${hosts.of("own").address}`)
   const outcome = await hosts.on("n2", `echo ${token} | quorumbeat qnetd install -`)
   hosts.of("n2").ip(`route del prohibit ${hosts.of("own").address}`)
-  expect(outcome).toEqual({ status: 1, output: expect.stringMatching(/a post of node 2 .* failed/) })
+  expect(outcome).toEqual({ status: 1, output: expect.stringMatching(/a request from node 2 .* failed/) })
 })
 
 it("install starts no corosync-qdevice, and so no Corosync, where Corosync is stopped", async () => {

@@ -165,7 +165,7 @@ it("it continues after a failure or kill -9 at each step, and adds the device on
   await refused(setup, /third.json: cannot be written/)
   await hosts.must("n1", "rmdir /etc/quorumbeat/qnetd/third.json.new")
   hosts.of("n2").ip(`route add prohibit ${hosts.of("own").address}`)
-  await refused(setup, /n2: a post of node 2 to the witness .* failed/)
+  await refused(setup, /n2: a request from node 2 to the witness .* failed/)
   hosts.of("n2").ip(`route del prohibit ${hosts.of("own").address}`)
   const printed = ["registered", "n1: the witness", "n2: the witness"].map((line) => `grep -q '${line}' out`)
   const steps = [

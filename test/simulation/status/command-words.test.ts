@@ -4,6 +4,8 @@ import { findingsIn } from "../../../node-agent/cli/check.ts"
 import { currentLines } from "../../../node-agent/cli/explain/service.ts"
 import { headline } from "../../../node-agent/cli/status/headline.ts"
 import { Counters } from "../../../node-agent/control/metrics/counters.ts"
+import { impactOf, noMoves } from "../../../node-agent/paging/impact.ts"
+import { problemOf } from "../../../node-agent/status/verdict/problems/catalogue.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmConfigOf, calmVotes } from "../../support/calm.ts"
@@ -52,6 +54,33 @@ test("`status` gives the unreachable witness as a reason once", () => {
   const lines = headline(answerAt(world, 1)).filter((line) => line.includes("vote would be needed"))
   expect(lines).not.toEqual([])
   expect(lines.filter((line) => /vote would be needed.*vote would be needed/.test(line))).toEqual([])
+})
+
+test("`status` names the voters that a node without quorum cannot reach", () => {
+  const world = started(configOf("1x2"))
+  world.witness.up = false
+  world.powerOff(2)
+  world.run(30_000)
+  const lines = headline(answerAt(world, 1))
+  expect(lines[1]).toBe("no-rights")
+  expect(lines.join("\n")).toContain("this node cannot reach n2 or the witness and has no quorum")
+})
+
+test("a problem names its service in the advice, and gives its state once", () => {
+  const about = { service: "web", node: "a1", detail: "cache" }
+  expect(problemOf({ code: "impaired", cause: "optional-failed", ...about }).fix).toContain("cleanup web`")
+  const stopping = { service: "web", state: "stopping", owner: "a1", reason: "stopping on a1" }
+  expect(problemOf({ code: "not-running", ...stopping }).text).toMatch(/web is stopping on a1$/)
+})
+
+test("a page tells the services that have moved from the others on the same node", () => {
+  const status = statusAt(started(configOf("1x2")), 1)
+  const services = status.services.flatMap((service) => [..."abcdefgh"].map((name) => ({ ...service, name })))
+  const moved = { name: "n1", movedAt: 0, stoppedAt: undefined, causes: [] }
+  const places = new Map([..."abcd"].map((name) => [name, moved]))
+  expect(impactOf({ ...status, services }, { ...noMoves, places }, 0)).toBe(
+    "4 services now run on n1. 4 other services run on n1.",
+  )
 })
 
 test("a takeover counts as `node-lost` although the lost node was heard a moment ago", () => {

@@ -22,7 +22,7 @@ test("the status says how long the survivor of a pair waits for the witness's vo
   const wait = status().rights.voice.witness_vote_free_in_ms ?? 0
   const answer = answerWith(status())
   expect(judge(answer).faults[0]?.fix).toContain(
-    `If they are down, it is free in ${Math.ceil(wait / 1_000)} s`,
+    `If they are down, the vote is free in ${Math.ceil(wait / 1_000)} s`,
   )
   expect(world.runUntil(() => status().rights.voice.held, wait - 500)).toBe(false)
   expect(world.runUntil(() => status().rights.voice.held, 5_000)).toBe(true)

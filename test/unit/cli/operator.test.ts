@@ -45,7 +45,7 @@ async function agent(result: CommandResult = { kind: "done", message: "done" }, 
   onTestFinished(() => write.mockRestore())
   const run = (command: Command, words: readonly string[]) =>
     command.run([...words, "--runtime-dir", directory])
-  return { asked, run, api }
+  return { asked, run, api, write }
 }
 
 describe("an operator command asks the core for", () => {
@@ -70,6 +70,32 @@ describe("an operator command asks the core for", () => {
     const { asked, run } = await agent()
     expect(await run(command, words.split(" "))).toBe(0)
     expect(asked).toEqual([expected])
+  })
+})
+
+describe("an accepted order says what will happen", () => {
+  it.each<[Command, string, string, RegExp]>([
+    [
+      service,
+      "move ledger a2",
+      "service-move is ordered",
+      /ledger will run on a2, and will fail back.*--once/,
+    ],
+    [
+      service,
+      "move ledger a2 --once",
+      "service-move is ordered",
+      /^order accepted: ledger will run on a2\n$/,
+    ],
+    [service, "move ledger a2 --once", "ticket-move is ordered", /will move with its ticket to a2\n$/],
+    [node, "standby a2", "node-standby is ordered; not stored on a1", /a2 is in standby.*; not stored on a1/],
+    [ticket, "move main south", "ticket-move is ordered", /will move to site south/],
+    [service, "stop ledger --json", "service-stop is ordered", /"message": "service-stop is ordered"/],
+    [service, "stop ledger", "another answer", /^another answer\n$/],
+  ])("%# %s", async (command, words, message, expected) => {
+    const { run, write } = await agent({ kind: "done", message })
+    await run(command, words.split(" "))
+    expect(write.mock.calls.map(([text]) => text).join("")).toMatch(expected)
   })
 })
 
@@ -133,6 +159,6 @@ it.each([
   })
   const outcome = run(fence, ["confirm", "a2"])
   if (isSent) await outcome
-  else await expect(outcome).rejects.toThrow("the situation has changed; nothing was done")
+  else await expect(outcome).rejects.toThrow("the situation has changed since the question was asked")
   expect(asked).toEqual(isSent ? [{ kind: "fence-confirm", node: 2 }] : [])
 })

@@ -146,6 +146,6 @@ it("[CT7] under the gate, a port that is published on the node's own addresses g
   const ports = ["80:80", "[::]:80:80", "53:53/udp", "10.0.0.51:443:443", "127.0.0.1:5432:5432"]
   expect(resourcesWith("gate", ...ports)).toEqual(["address", "tcp-80", "udp-53", "containers"])
   expect(resourcesWith("watchdog", ...ports, "81")).toEqual(["address", "containers"])
-  expect(() => resourcesWith("gate", "81")).toThrow("no fixed TCP or UDP port")
+  expect(() => resourcesWith("gate", "81")).toThrow("not a fixed TCP or UDP port")
   expect(() => resourcesWith("gate", "8000-8100:8000-8100")).toThrow("101 ports are published")
 })

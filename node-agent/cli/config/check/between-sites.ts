@@ -53,13 +53,13 @@ function wanRows(config: ClusterConfig): readonly (readonly string[])[] {
   const { mandateTtl, voiceTtl } = config.timings
   const longer = config.tickets.some(({ name }) => isWitnessVoter(config, name))
     ? [
-        `a longer one may wake the witness's vote, and a site failover then takes up to ${duration(voiceTtl)} more`,
-        `one of about ${duration(mandateTtl)} stops services if the witness is down too`,
+        `a longer outage may bring in the witness's vote, and a site failover then takes up to ${duration(voiceTtl)} more`,
+        `an outage of about ${duration(mandateTtl)} stops services if the witness is down too`,
       ]
-    : [`one of about ${duration(mandateTtl)} stops services at a site that is cut off`]
+    : [`an outage of about ${duration(mandateTtl)} stops services at a site that is cut off`]
   return [
     ["WAN round trip", `at most ${slowestWan(config)} ms`],
-    ["WAN loss", `one lost vote in a row, or an outage of up to ${harmlessOutage(config)} ms, has no effect`],
+    ["WAN loss", `a single lost vote, or an outage of up to ${harmlessOutage(config)} ms, has no effect`],
     ...longer.map((text) => ["", text]),
     ["WAN traffic", `about ${Math.ceil(wanDatagrams(config))} datagrams a second`],
   ]

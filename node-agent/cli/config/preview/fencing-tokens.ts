@@ -28,7 +28,9 @@ export function lowerTokenLines(from: ClusterConfig, to: ClusterConfig, status: 
       throw failure(
         `${risk}, so nothing was changed. Remove the service, delete ${store}, and add it with that ticket`,
       )
-    return { warning: `${risk}. If its storage or a script compares them, reset that after the change` }
+    return {
+      warning: `${risk}. If its storage or a script compares fencing tokens, reset the stored token after the change`,
+    }
   })
 }
 

@@ -86,13 +86,14 @@ export const clusterChecks: readonly Check[] = [
   },
   {
     id: "witness-sealing",
-    why: "A witness can forge whatever the nodes accept from it unsealed.",
+    why: "A witness can forge any data that the nodes accept from it without encryption.",
     find: (machine) => {
       if (machine.node?.config.witness === undefined) return []
       return withAgent(machine, ({ status }) => {
         const older = status.witness.unsealed_for ?? [status.node.name]
-        if (older.length === 0) return [pass("this node accepts only sealed configurations and memos")]
-        const found = `the cluster is still open to its witness: ${older.join(", ")} may run an agent before 0.4.0`
+        if (older.length === 0)
+          return [pass("this node accepts only configurations and cluster state that a node has encrypted")]
+        const found = `the witness can still forge cluster state: ${older.join(", ")} may run an agent before 0.4.0`
         return [warn(found, "upgrade and start the agents of all nodes")]
       })
     },

@@ -20,7 +20,7 @@ are looked for beside FILE. \`quorumbeat import --help\` has the steps that foll
   run({ words, values }) {
     const paths = new Map(words.map((word) => ofNode(word, "NAME=FILE, with the node's host name")))
     if (paths.size < words.length) throw usageFailure("a NAME is given twice; each node has one file")
-    const stop = "systemctl disable --now keepalived"
+    const stop = "systemctl disable --now keepalived && systemctl mask keepalived"
     return runImport({ stop, read: (links) => importKeepalived(paths, links, readInputLeniently) }, values)
   },
 })

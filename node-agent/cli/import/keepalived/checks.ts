@@ -94,7 +94,7 @@ export function checksOf(roles: readonly Role[], nodes: readonly string[], check
   for (const check of light) {
     checks.watch(nameOf(check), nodes)
     if (sets.flat().includes(check)) continue
-    const result = `watch ${nameOf(check)}: with these priorities and this preemption, its weight unseats no master`
+    const result = `watch ${nameOf(check)}: with these priorities and this preemption, its weight never causes a failover`
     if (mayReorder(roles, light))
       note(check, "changed", `${result}; it no longer affects a failback or the choice of a successor`)
     else note(check, "kept", result)

@@ -111,7 +111,7 @@ function withinBounds(routers: Routers, notes: Notes): Routers {
 /** A service that lacks a check or a script must not start or move until the operator has looked at it. */
 function heldBack(service: DraftService, notes: Notes): DraftService {
   notes.questions.push(
-    `${service.name} lacks what is refused, so it has mode = "manual", and neither starts nor fails over by itself. Add what is missing, or decide to do without it, and delete that line.`,
+    `${service.name} lacks the refused settings, so it has mode = "manual", and neither starts nor fails over by itself. Add what is missing, or decide to do without it, and then delete the line with the mode.`,
   )
   return { ...service, keys: { ...service.keys, mode: "manual" } }
 }

@@ -29,7 +29,7 @@ export function balancerNotes(files: readonly NodeFile[], nodes: readonly DraftN
   for (const file of files)
     for (const server of serversIn([file])) {
       notes.questions.push(
-        `virtual_server is not imported. To keep it in keepalived, do not stop that at the cut-over, but ${keepBalancer}`,
+        `virtual_server is not imported. To keep it in keepalived, do not stop keepalived at the cut-over, but ${keepBalancer}`,
       )
       const method = (setting(server, "lvs_method") ?? setting(server, "lb_kind"))?.values[0]
       const links = nodes.filter(({ name }) => name !== file.node).flatMap((node) => node.links)

@@ -56,7 +56,10 @@ export function readNodeFile(node: string, path: string, read: ReadFile, notes: 
     const earlier = definitions.get(`${keyword} ${name}`)
     if (name === undefined || earlier !== undefined)
       for (const part of descendants(block))
-        notes.ignore(part, `the ${keyword} has ${earlier ? "the name of an earlier one" : "no name"}`)
+        notes.ignore(
+          part,
+          `the ${keyword} has ${earlier ? "has the same name as an earlier block" : "no name"}`,
+        )
     else if (definitions.set(`${keyword} ${name}`, block).size > blocksMax)
       throw inputFailure(block, `more than ${blocksMax} instances, groups and scripts`)
   }
@@ -87,7 +90,7 @@ export function rolesOf(file: NodeFile, notes: Notes): readonly Role[] {
       for (const name of [line.keyword, ...line.values]) {
         const instance = file.definitions.get(`vrrp_instance ${name}`)
         if (instance !== undefined && !groups.has(instance)) groups.set(instance, group)
-        else notes.add(line, "changed", `without ${name}, which is no instance or is in another group`)
+        else notes.add(line, "changed", `without ${name}, which is not an instance or is in another group`)
       }
   const byBlock = Map.groupBy(named(blocks, "vrrp_instance"), (each) => groups.get(each) ?? each)
   return [...byBlock].map(([block, instances]) => roleOf(block, instances, file))

@@ -104,7 +104,7 @@ export function accountOf(
     return { user: exists ? defaultUser : "root", group }
   }
   if (![user, group ?? user].every((name) => /^[A-Za-z_][\w.-]{0,31}$/.test(name)))
-    return notes.ignore(script, "its user or group is no valid name (arguments belong inside the quotes)")
+    return notes.ignore(script, "its user or group is not a valid name (arguments belong inside the quotes)")
   if (own.length === 0) notes.add(usual, "kept", "user of the scripts")
   return { user, group }
 }

@@ -8,7 +8,7 @@ export function needless(why: string): Remark {
 }
 
 const stays = "keep it in keepalived, without VRRP"
-const loadBalancer = `Quorumbeat is no load balancer; ${stays}`
+const loadBalancer = `Quorumbeat is not a load balancer; ${stays}`
 const mail = needless("the rules of the alerts decide what is sent, and when")
 export const unknownKeyword = "unknown at this place; check it with `keepalived -t`"
 const unused = needless("no imported instance tracks it")

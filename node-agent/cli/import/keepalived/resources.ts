@@ -41,7 +41,7 @@ export function addressesOf(instance: Statement, notes: Notes): readonly Address
 function addressOf(line: Statement, usual: string | undefined, notes: Notes): Address | undefined {
   if (line.keyword.startsWith("~")) return undefined
   const network = networkOf(line.keyword)
-  if (network === undefined || network.prefix === 0) return notes.ignore(line, "it is no IP address")
+  if (network === undefined || network.prefix === 0) return notes.ignore(line, "it is not an IP address")
   let device = usual
   for (let at = 0; at < line.values.length; at += 1) {
     const word = line.values[at] ?? ""
@@ -53,7 +53,7 @@ function addressOf(line: Statement, usual: string | undefined, notes: Notes): Ad
       notes.add(
         line,
         "changed",
-        `word ${at + 2} is no option, and is ignored; give each address a line of its own`,
+        `word ${at + 2} is not an option, and is ignored; give each address a line of its own`,
       )
     if (word === "dev" || withValue.includes(word)) at += 1
   }

@@ -72,7 +72,7 @@ export function deviceOf(
 ): string | undefined {
   const [device = "", label] = text.split(":")
   if (!deviceShape.test(device)) return notes.refuse(statement, `expected ${deviceName.expected}`)
-  if (label !== undefined) notes.add(statement, "changed", `${device}, because an alias is no interface`)
+  if (label !== undefined) notes.add(statement, "changed", `${device}, because an alias is not an interface`)
   return device
 }
 

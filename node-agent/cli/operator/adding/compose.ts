@@ -131,7 +131,7 @@ export function withStack(parts: NewService, stack: PlannedStack): NewService {
   const remedy = "Publish it on the virtual IP or on 127.0.0.1, or use --shared-data yes"
   if (open.some(({ port, protocol }) => port === undefined || !["tcp", "udp"].includes(protocol)))
     throw refusal(parts.name, [
-      `a published port is no fixed TCP or UDP port, so the gate cannot close it. ${remedy}`,
+      `a published port is not a fixed TCP or UDP port, so the gate cannot close it. ${remedy}`,
     ])
   const ports = new Map(open.map(({ port, protocol }) => [`${protocol}-${port}`, { port, protocol }]))
   // One resource is the stack, and one its mirror.

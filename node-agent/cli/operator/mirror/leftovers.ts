@@ -52,6 +52,6 @@ export async function leftoverLines(
   const doubt =
     released === undefined
       ? "no node is known to have run the service, so nothing was copied back"
-      : `the last primary, ${released.primary}, has not shown that it has all writes, so its files may be old or its own`
+      : `the last primary, ${released.primary}, has not shown that it has all writes, so its files may be outdated, or may not come from the mirror`
   return [...lines, { warning: `${doubt}. Keep ${images} on every node, because the data may be only there` }]
 }

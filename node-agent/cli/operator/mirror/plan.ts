@@ -256,7 +256,7 @@ async function sourceOf(
     return own
   }
   throw usageFailure(
-    `${fact}: say whose count, with ${nodes.map((node) => `--data-from ${node}`).join(" or ")}`,
+    `${fact}: choose the node whose files to use, with ${nodes.map((node) => `--data-from ${node}`).join(" or ")}`,
   )
 }
 

@@ -70,7 +70,7 @@ export class ClusterNode {
     const said = lastLine(stderr).replace(/^quorumbeat: /, "")
     if (status === sshFailed)
       throw failure(
-        `root cannot log in over SSH without a question (${said}). Make \`ssh ${this.#ways[0]?.at(-1)}\` work ` +
+        `root cannot log in over SSH without a prompt (${said}). Make \`ssh ${this.#ways[0]?.at(-1)}\` work ` +
           "with a key, or use --no-ssh",
       )
     if (status === notFound) throw failure("Quorumbeat is not installed")

@@ -89,7 +89,7 @@ function invitationIn(word: string): Invitation {
 function algorithmFor({ nodes, device }: CorosyncConfiguration, wanted: Algorithm | undefined): Algorithm {
   if (device !== undefined) return wanted ?? (device.algorithm === "lms" ? "lms" : "ffsplit")
   if (nodes.length === 1)
-    throw failure("a single node would only lose by a quorum device; add the second node first")
+    throw failure("a single node gains nothing from a quorum device; add the second node first")
   if (wanted === undefined && nodes.length % 2 === 1)
     throw failure(
       `${nodes.length} nodes cannot split into equal halves, and need no quorum device. If a single node should ` +
@@ -205,7 +205,7 @@ async function postFromEach(
   let warnings = 0
   for (const { node } of checked) {
     const { milliseconds, hops } = await node.run({ step: "post", enrolment, authority })
-    print(`${node.name}: the witness answered a post in ${milliseconds} ms`)
+    print(`${node.name}: the witness answered in ${milliseconds} ms`)
     for (const warning of routeWarnings(hops, parts)) {
       warn(`${node.name}: ${warning}`)
       warnings += 1

@@ -25,9 +25,11 @@ export function witnessAdvice(reason: string): string | undefined {
 }
 
 /** Advice for an obstacle; undefined if only a newer agent knows the cause. */
-export function unableAdvice(cause: string): string | undefined {
+export function unableAdvice(cause: string, service: string): string | undefined {
   const reasons: Reasons = unable
-  return Object.hasOwn(reasons, cause) ? reasons[cause]?.advice : undefined
+  return Object.hasOwn(reasons, cause)
+    ? reasons[cause]?.advice?.replaceAll("SERVICE", () => service)
+    : undefined
 }
 
 export function mtuAdvice(peer: string): Remedy {

@@ -68,7 +68,7 @@ export const dropped: Readonly<Record<DropReason | "foreign" | "oversized" | "sh
     means: "A datagram was sent to or by a previous incarnation of a node, from before its last restart.",
     advice:
       "If the count keeps rising, look for a node that others show as `down` although its agent is running. It has " +
-      `started without a record while its clock was behind: ${resetRecord}`,
+      `started without its state.json while its clock was behind: ${resetRecord}`,
   },
   replayed: {
     means: "A datagram arrived a second time, too late or too often.",
@@ -173,7 +173,7 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
     means:
       "The node lacks the owner's default route or port redirect. The service's start may add it, or another route may replace it.",
     advice:
-      "Add it to the node. If the service adds it, `quorumbeat rehearse` shows that and ends the doubt.",
+      "Add it to the node. If the service adds it, `quorumbeat rehearse` confirms that and clears this warning.",
   },
   "unmanaged-mount": {
     means: "A unit pulls in a mount that the cluster does not manage, so two nodes may mount it at once.",

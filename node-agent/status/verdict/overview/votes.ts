@@ -150,7 +150,7 @@ export function witnessOf(status: NodeStatus, location: string | undefined): Wit
   return {
     state: "rests",
     title: "ready to decide",
-    detail: detail("Its vote rests until it is needed.", where),
+    detail: detail("Its vote is idle until it is needed.", where),
   }
 }
 

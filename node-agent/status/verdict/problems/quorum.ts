@@ -37,16 +37,17 @@ export const quorumProblems = {
   "no-ring": entry<{ membership: string }>({
     means: "The node is forming or leaving a ring.",
     severity: "outage",
-    text: ({ membership }) => `membership is ${membership}`,
+    text: ({ membership }) => `not in a working ring (membership is ${membership})`,
     paging: noIncident("because it follows from a fault of a node or link", (data, status) => ({
       ...thisNode(data, status),
       isPlanned: data.membership === "leaving",
     })),
   }),
-  "no-quorum": entry<Advised>({
+  "no-quorum": entry<Advised & { detail?: string | undefined }>({
     means: "The membership has no quorum.",
     severity: "outage",
-    text: (_, from) => `this membership has no quorum, so nothing may run ${from.here}`,
+    text: ({ detail }, from) =>
+      `${from.node} ${detail === undefined ? "" : `${detail} and `}has no quorum, so it may not run services`,
     fix: givenRemedy,
     paging: pages("voice-lost", thisSite),
   }),

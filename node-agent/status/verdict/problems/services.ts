@@ -4,6 +4,7 @@ import type { PointerFaultStatus } from "../../../core/service/pointers/faults.t
 import { noPointer, unreachableText } from "../../../core/step/pointer.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import { logAdvice, unableAdvice } from "../advice/advice.ts"
+import { stateText } from "../words.ts"
 import {
   type Advised,
   type Detailed,
@@ -60,7 +61,7 @@ export const serviceProblems = {
     severity: "outage",
     joinedBy: "service",
     text: ({ state, owner, reason, ...outage }) =>
-      `${serviceIs(outage)} ${state}${owner ? ` on ${owner}` : ""}${reason ? `: ${reason}` : ""}`,
+      `${serviceIs(outage)} ${stateText({ state, owner, reason })}`,
     fix: givenRemedy,
     paging: pagesOneOf(outageKinds, outageTarget, "while it starts or stops, or during planned work"),
   }),
@@ -84,7 +85,7 @@ export const serviceProblems = {
     severity: "warning",
     joinedBy: "node",
     text: ({ service, node, detail }) => `service ${service} cannot run on ${node}: ${detail}`,
-    fix: ({ cause }) => unableAdvice(cause),
+    fix: ({ cause, service }) => unableAdvice(cause, service),
     paging: pagesOneOf(
       ["service-unable", "gate-missing"],
       (data, status) =>
@@ -99,14 +100,14 @@ export const serviceProblems = {
     severity: "warning",
     text: ({ service, node, cause, detail }) =>
       `service ${service} runs on ${node}${cause === "optional-failed" ? " without" : ", but"} ${detail}`,
-    fix: ({ cause }) => unableAdvice(cause),
+    fix: ({ cause, service }) => unableAdvice(cause, service),
     paging: pagesForService("service-impaired"),
   }),
   incomplete: entry<OfService & Detailed & { node: string | undefined; cause: string }>({
     means: "A service keeps running without a preferred resource.",
     severity: "critical",
     text: ({ service, node, detail }) => `service ${service} runs on ${node} without ${detail}`,
-    fix: ({ cause }) => unableAdvice(cause),
+    fix: ({ cause, service }) => unableAdvice(cause, service),
     paging: pagesForService("service-incomplete"),
   }),
   "minor-stop-failed": entry<OfService & Detailed & { node: string | undefined; cause: string }>({
@@ -114,7 +115,7 @@ export const serviceProblems = {
     severity: "critical",
     text: ({ service, node, detail }) =>
       `service ${service} runs on ${node}, but cannot move, because a failed resource may still be active: ${detail}`,
-    fix: ({ cause }) => unableAdvice(cause),
+    fix: ({ cause, service }) => unableAdvice(cause, service),
     paging: pagesForService("service-stop-failed"),
   }),
   "clone-broken": entry<Hindered>({

@@ -82,7 +82,7 @@ export const witnessProblems = {
     means: "The node cannot open its site's memo.",
     severity: "warning",
     text: (_, from) =>
-      `${from.node} cannot open what other nodes left at the witness, so it does not use the witness's vote`,
+      `${from.node} cannot decrypt the state that other nodes stored at the witness, so it does not use the witness's vote`,
     fix: () => command("quorumbeat explain witness-memo-refused"),
     paging: pages("witness-memo-refused", (_, { node }) => theNode({ node: node.name })),
   }),
