@@ -251,7 +251,7 @@ function adviceWhileSilent({ services, forceable, witness }: StatusAnswer["statu
   const lacking = services.find((each) => each.ticket === ticket && each.reason_code === "data-elsewhere")
   return lacking === undefined || (forceable !== undefined && witness.state !== "ok")
     ? "Repair the network between the sites, or their connection to the witness."
-    : remedy`Bring back the site that has all writes of ${lacking.name}. If it is destroyed: ${command(`quorumbeat service accept-loss ${lacking.name} NODE --yes`)}`
+    : remedy`Bring back the site with the writes of ${lacking.name} that this site lacks. If that site is destroyed: ${command(`quorumbeat service accept-loss ${lacking.name} NODE --yes`)}`
 }
 
 /** For a wait that the network between the sites does not cause. `doubted` waits for proof of its data. */

@@ -21,7 +21,9 @@ export type Reason =
       readonly detail: string
       readonly toConfirm?: ServiceName
     }
-  | { readonly code: "fencing" | "needs-confirmation" | "data-elsewhere"; readonly nodes: readonly string[] }
+  | { readonly code: "fencing" | "needs-confirmation"; readonly nodes: readonly string[] }
+  /** `forcedOn` may have acknowledged writes under a force, which `nodes` lack (SPEC FQ8.2, FQ10.2). */
+  | { readonly code: "data-elsewhere"; readonly nodes: readonly string[]; readonly forcedOn?: string }
   | { readonly code: "starts-after" | "stops-after"; readonly service: ServiceName }
   | { readonly code: "active-elsewhere" | "awaiting-replica"; readonly site: SiteId }
   | { readonly code: "awaiting-sites" | "newer-data-possible"; readonly sites: readonly SiteId[] }
@@ -134,6 +136,8 @@ export function reasonText(reason: Reason): string {
     case "needs-confirmation":
       return `no proof that ${reason.nodes.join(", ")} stopped: quorumbeat fence confirm`
     case "data-elsewhere":
+      if (reason.forcedOn !== undefined)
+        return `${reason.forcedOn} may have taken writes under a forced quorum, but may lack acknowledged writes of ${reason.nodes.join(" and ")}; ${acceptLoss}`
       return `all acknowledged writes are on ${reason.nodes.join(" and ")} only; ${acceptLoss}`
     case "starts-after":
       return `starts after ${reason.service}`

@@ -27,7 +27,7 @@ import { isWithoutTicket, newestSet, siteOf, sitesReporting } from "../../ticket
 import type { Reason } from "../coordinator/reasons.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { dataComparedOn, positionOf } from "./candidates.ts"
-import { isNewImage } from "./data-checks.ts"
+import { forcedWriter, isNewImage } from "./data-checks.ts"
 import { highestMark } from "./marks.ts"
 import { isEmpty } from "./set-scope.ts"
 import { currentAssignment, noSet } from "./sets.ts"
@@ -133,5 +133,8 @@ export function dataElsewhere(node: ServiceState, service: ServiceConfig): Reaso
   const names = newestSet(node, service)?.nodes.map((id) => {
     return node.config.nodes.find((each) => each.id === id)?.name ?? `node ${id}, which was removed,`
   })
-  return { code: "data-elsewhere", nodes: names ?? [] }
+  const mark = highestMark(node, service)
+  const forcedOn = mark && forcedWriter(node, service, mark)
+  const isForked = forcedOn !== undefined && names?.includes(forcedOn) === false
+  return { code: "data-elsewhere", nodes: names ?? [], ...(isForked && { forcedOn }) }
 }

@@ -61,6 +61,28 @@ it("[LC18] a ticket with lower fencing tokens gets a warning, or is refused if a
   expect(linesAt(5, guarded, false)).toEqual([])
 })
 
+it("[LC18] a service that stores its tokens gets a warning if it may return with another ticket", () => {
+  const job = { kind: "command", name: "job", stop: ["/bin/true"] }
+  const guard = ["/usr/bin/quorumbeat", "guard", "/srv/epoch", "--", "/bin/true"]
+  const fileWith = (tickets: readonly string[], ticket?: string, start = guard) =>
+    clusterConfig({
+      ticket: tickets.map((name) => ({ name, sites: ["north", "south"] })),
+      service: ticket === undefined ? [] : [{ name: "web", ticket, resource: [{ ...job, start }] }],
+    })
+  const mandates = Object.entries({ high: 5, low: 2 }).map(([ticket, epoch]) => ({ ticket, epoch }))
+  const status = { rights: { mandates }, services: [] } as never
+  const both = ["high", "low"]
+  expect(lowerTokenLines(fileWith(both), fileWith(both, "low"), status)).toEqual([
+    { warning: expect.stringContaining("under the ticket high before, delete the file of its guard command") },
+  ])
+  expect(lowerTokenLines(fileWith(both), fileWith(both, "high"), status)).toEqual([])
+  expect(lowerTokenLines(fileWith(both), fileWith(both, "low", ["/bin/true"]), status)).toEqual([])
+  expect(lowerTokenLines(fileWith(both, "high"), fileWith(both), status)).toEqual([])
+  expect(lowerTokenLines(fileWith(both, "high"), fileWith(["low"]), status)).toEqual([
+    { warning: expect.stringContaining("another ticket than high") },
+  ])
+})
+
 it("[H7] an environment that sets variables of the agent gets a warning", () => {
   const environment = { QUORUMBEAT_EPOCH: "1", QUORUMBEAT_EXTRA: "1", PATH: "/bin" }
   expect(warningsWith("operator", { ...command, start: ["/bin/x"], environment })).toEqual([
