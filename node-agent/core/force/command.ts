@@ -200,7 +200,8 @@ function serviceBeyondReach(node: ServiceState, replaced: NodeId): string | unde
   return node.config.services.find((service) => {
     const { sites = [] } = node.config.tickets.find(({ name }) => name === service.ticket) ?? {}
     if (sites.includes(node.self.site)) return false
-    // After a lapse, only the doubt is left of the earlier force.
+    // After a lapse, only the doubt is left of the earlier force. A service without replicas then needs
+    // only a higher epoch, which this site's heartbeats pass on for every ticket (SPEC FQ3, FQ8.5).
     if (service.replicas === true) return sites.includes(site) || isDoubted(node, service)
     return sites.includes(site) && sites.length > 1
   })?.name

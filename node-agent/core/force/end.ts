@@ -152,7 +152,8 @@ export function hasVotedTickets(step: ServiceStep): boolean {
 
 /**
  * Whether a majority of the ticket's voters has each set that the site has made under the force. They name
- * their sets with their votes, and sites also do so with their heartbeats.
+ * their sets with their votes, and sites also do so with their heartbeats. A heartbeat is proof enough,
+ * because a site names a set only when its members' disks, and its memo if it needs one, have it (SPEC RS5).
  */
 function areSetsStored(node: ServiceState, state: TicketState): boolean {
   return replicatedOn(node, state.ticket).every(({ name }) => {

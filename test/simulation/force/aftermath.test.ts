@@ -3,8 +3,12 @@
 import { expect, test } from "vitest"
 import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { adviceForFlaws } from "../../../node-agent/status/verdict/services/copies.ts"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
+import { answerWith } from "../world/status.ts"
 import type { World } from "../world/world.ts"
+import { forced, promoted } from "./course-steps.ts"
 import { EmergencyRun } from "./emergency.ts"
+import { ForcedCluster } from "./troubles.ts"
 
 const database = "loss-accepted"
 const status = (world: World, id: number) => statusOf(world.core(id), world.core(id).steppedAt)
@@ -50,6 +54,16 @@ test("[FQ10] the survivors' positions are shown before a loss is accepted", () =
   run.force()
   const survivor = { role: "waiting", position: expect.stringContaining("in epoch") }
   expect(status(run.world, 4).services[0]?.replicas?.slice(2)).toMatchObject([survivor, survivor])
+})
+
+test("[FQ8] after a repeated force at two sites, the status names both histories and accept-loss", () => {
+  const cluster = promoted(forced(new ForcedCluster([1, 1], "database"), 2, 1), 2)
+  cluster.reboot(2)
+  const found = forced(cluster, 2, 1).status(2)
+  expect(found.services[0]?.reason).toMatch(/^n2 may have taken writes under a forced quorum, .* of n1;/)
+  const [first] = judge(answerWith(found)).not_running
+  expect(first?.fix).toContain("accept-loss ledger")
+  expect(first?.fix).not.toContain("has all writes")
 })
 
 test("[RS17] accept-loss is advised when all in-sync nodes were removed", () => {

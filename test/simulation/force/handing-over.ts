@@ -135,6 +135,30 @@ export const handingOverCourses = {
     )
     return cluster
   },
+  "[FQ9] [RS5] half a site does not end it with a set that the other half could not learn"() {
+    const cluster = promoted(forced(new ForcedCluster([2, 1], "database"), 3, 1, 2), 3)
+    const { world } = cluster
+    const { network } = world
+    const send = network.send.bind(network)
+    // n1 votes, but gets the set only when it can no longer write its memo.
+    network.send = (from, sent, ...rest) =>
+      from.id === 3 && sent.bytes.length > 450 ? undefined : send(from, sent, ...rest)
+    world.cut(3, "@witness")
+    world.witnessUp = true
+    world.start(1)
+    cluster.run(30)
+    world.cut(1, "@witness")
+    network.send = send
+    const hasEnded = () => world.core(3).forced === undefined
+    need(!world.runUntil(hasEnded, 8_000), "the force has ended without the set in north's memo")
+    world.heal()
+    world.cut(3, "@witness")
+    need(world.runUntil(hasEnded, 60_000), "the force does not end")
+    world.powerOff(1, 3)
+    world.start(2)
+    need(!cluster.runsWithin(90), "promoted without the forced writes")
+    return cluster
+  },
   "[FQ9] it also does if its site has lost the ticket"() {
     const cluster = promoted(forced(new ForcedCluster([1, 1], "database"), 2, 1), 2)
     const { world } = cluster
@@ -219,6 +243,26 @@ export const handingOverCourses = {
     cluster.lose(2, 4)
     const { message = "" } = cluster.force(1, 2, 3, 4) ?? {}
     need(message.includes("this site cannot take that service over"), `the answer is: ${message}`)
+    return cluster
+  },
+  "[FQ3] a forced site passes on an epoch above a lapsed force, even for a ticket that it cannot hold"() {
+    const ticket = [{ name: "main", sites: ["west", "south"] }]
+    const services = [service(ledger, { ...selfLease, ticket: "main", nodes: ["n3", "n4", "n5"] })]
+    const cluster = forced(new ForcedCluster([2, 2, 1], "self-lease", { ticket, service: services }), 4, 5)
+    const { world } = cluster
+    need(cluster.runsWithin(10), "south runs nothing")
+    cluster.reboot(4)
+    cluster.run(15)
+    // Only the record of n1 is left of the first force.
+    world.powerOff(2, 3, 4)
+    cluster.reboot(1)
+    forced(cluster, 1, 2, 3, 4, 5).world.start(5)
+    const isShown = () => cluster.status(1).peers.some(({ id, state }) => id === 5 && state === "alive")
+    need(world.runUntil(isShown, 9_000), "n5 is not shown as alive")
+    cluster.isolate(1)
+    world.witnessUp = true
+    need(cluster.runsWithin(70), "west runs nothing")
+    cluster.run(1)
     return cluster
   },
   "[FQ10] a doubt passes through a forced site that has no replica"() {

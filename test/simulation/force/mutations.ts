@@ -356,6 +356,21 @@ export const forceMutations: readonly Mutation[] = [
     "serviceBeyondReach(node, anchor)",
     "undefined",
   ]),
+  missedIn(
+    "force-foreign-epoch-dropped",
+    "[FQ3] a forced site passes on an epoch above a lapsed force, even for a ticket that it cannot hold",
+    ["force/lapsed-epochs.ts", "sites.length === 1", "!sites.includes(node.self.site)"],
+    [
+      "recovery/forced.ts",
+      "if (holdsTicket(node, state, now)) continue",
+      "if (!node.config.tickets.some(({ sites }) => sites.includes(node.self.site))) continue",
+    ],
+  ),
+  missedIn(
+    "force-set-before-memo",
+    "[FQ9] [RS5] half a site does not end it with a set that the other half could not learn",
+    ["coordinator.ts", "plans.length === 0 || memoWritten(step, plans)", "true"],
+  ),
   missedIn("force-doubt-dropped", "[FQ10] a doubt passes through a forced site that has no replica", [
     "force/doubts.ts",
     "!mayHoldTicket(node, service, site)",

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest"
 import { lowerTokenLines } from "../../../../node-agent/cli/config/preview/fencing-tokens.ts"
 import { warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
 import { ticketName } from "../../../../protocol/units.ts"
+import { twoSites } from "../../../support/config-builder.ts"
 import { clusterConfig } from "../../control/fixtures.ts"
 
 const address = { kind: "ip", name: "address", address: "10.0.0.60/24" }
@@ -66,6 +67,7 @@ it("[LC18] a service that stores its tokens gets a warning if it may return with
   const guard = ["/usr/bin/quorumbeat", "guard", "/srv/epoch", "--", "/bin/true"]
   const fileWith = (tickets: readonly string[], ticket?: string, start = guard) =>
     clusterConfig({
+      ...twoSites(),
       ticket: tickets.map((name) => ({ name, sites: ["north", "south"] })),
       service: ticket === undefined ? [] : [{ name: "web", ticket, resource: [{ ...job, start }] }],
     })
@@ -73,7 +75,9 @@ it("[LC18] a service that stores its tokens gets a warning if it may return with
   const status = { rights: { mandates }, services: [] } as never
   const both = ["high", "low"]
   expect(lowerTokenLines(fileWith(both), fileWith(both, "low"), status)).toEqual([
-    { warning: expect.stringContaining("under the ticket high before, delete the file of its guard command") },
+    {
+      warning: expect.stringContaining("under the ticket high before, delete the file of its guard command"),
+    },
   ])
   expect(lowerTokenLines(fileWith(both), fileWith(both, "high"), status)).toEqual([])
   expect(lowerTokenLines(fileWith(both), fileWith(both, "low", ["/bin/true"]), status)).toEqual([])
