@@ -102,7 +102,7 @@ function sharedPlugs({ nodes, parameters }: FenceDevice, config: ClusterConfig):
     if (names.length < 2) return []
     if (plug === undefined)
       return [
-        `${names.join(", ")} have no plug, so the device must know them by these names. An agent for one machine's BMC cannot, and is not used. Give each node its own entry in plugs, or its own device`,
+        `${names.join(", ")} have no plug, so the device must know them by these names. A fence agent for a single machine's BMC knows no names, and is not used. Give each node its own entry in plugs, or its own device`,
       ]
     return [
       `${names.join(", ")} have the same plug "${plug}", so the device cannot tell them apart. It may power off the wrong one and report success while the node is still running. Give each node its own entry in plugs, or its own device`,

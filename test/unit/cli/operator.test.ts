@@ -93,7 +93,7 @@ describe("an accepted order says what will happen", () => {
     [service, "stop ledger --json", "service-stop is ordered", /"message": "service-stop is ordered"/],
     [service, "stop ledger", "another answer", /^another answer\n$/],
   ])("%# %s", async (command, words, message, expected) => {
-    const { run, write } = await agent({ kind: "done", message })
+    const { run, write } = await agent({ kind: "done", message }, { outlook: [] })
     await run(command, words.split(" "))
     expect(write.mock.calls.map(([text]) => text).join("")).toMatch(expected)
   })

@@ -32,7 +32,7 @@ resource.d beside HARESOURCES. authkeys is not read. \`quorumbeat import --help\
       devices: new BlockDevices(hostname()),
       scripts: scriptsIn(join(dirname(haresources), "resource.d")),
     }
-    const stop = "systemctl disable --now heartbeat"
+    const stop = "systemctl disable --now heartbeat && systemctl mask heartbeat"
     return runImport({ stop, page: "heartbeat", read: (links) => translateHeartbeat(files, links) }, values)
   },
 })

@@ -28,6 +28,6 @@ export const fromPacemaker = action({
         new BlockDevices(hostname()),
       )
     // Corosync stays up, or the last of three nodes would lose quorum while it runs the resources.
-    return runImport({ stop: "systemctl disable --now pacemaker", read }, values)
+    return runImport({ stop: "systemctl disable --now pacemaker && systemctl mask pacemaker", read }, values)
   },
 })

@@ -29,7 +29,7 @@ const outcomes: readonly (readonly [RegExp, Judgement, Explanation])[] = [
   [/^(stonith|fencing)-(action|timeout)$/, "lost", notNeeded("no fence device uses it")],
   [/^priority-fencing-delay$/, "lost", notNeeded("only the side with quorum fences")],
   [/^placement-strategy$/, "lost", noUtilization],
-  [/^maintenance-mode$/, "lost", "a state and no setting; see `quorumbeat maintenance on`"],
+  [/^maintenance-mode$/, "lost", "a temporary state, not a setting; see `quorumbeat maintenance on`"],
 ]
 
 /** `owners` are all resources, which a property under a rule may affect. */
@@ -74,7 +74,11 @@ export function noteNodes(cib: Cib, nodes: readonly Node[]): void {
       const reason = isState ? notNeeded("it is off") : "nodes have no attributes"
       if (!isState || !truthOf(pair.value)) ledger.note(pair.element, "lost", reason)
       else {
-        ledger.note(pair.element, "lost", "a state and no setting; see `quorumbeat node standby NODE`")
+        ledger.note(
+          pair.element,
+          "lost",
+          "a temporary state, not a setting; see `quorumbeat node standby NODE`",
+        )
         ledger.questions.add(`${node.name} is in ${name}, but the new cluster will run services on it.`)
       }
     }
