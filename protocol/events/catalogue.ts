@@ -12,13 +12,14 @@ const restoreReplicas = "Bring its other nodes back. `quorumbeat status` shows t
 const acceptWitness =
   "Make sure that the old witness is gone, and that each absent node is off or has the same configuration version. Then run `quorumbeat witness accept` at each site."
 const clockRate = "how-to/recover/node.md#a-clock-runs-at-a-wrong-rate"
+/** Long enough for a server to reboot. */
+const rebootMs = millis(600_000)
 
 export const catalogue = catalogueOf({
   // Nodes, sites and links.
   "node-down": opens("critical", "node", "is down", {
     advice: "Check the machine, its network and its agent (`systemctl status quorumbeat`).",
-    // Long enough for a server to reboot.
-    plannedMs: millis(600_000),
+    plannedMs: rebootMs,
   }),
   "node-up": ends(["node-down", "fence-needed", "fence-failed"], "node", "is up"),
   "node-flapping": happens("warning", "node", "is flapping: it loses frames or keeps breaking the ring", {
@@ -188,6 +189,8 @@ export const catalogue = catalogueOf({
   "service-alone": opens("warning", "service", "has no in-sync replica and cannot fail over", {
     advice: restoreReplicas,
     forMs: millis(30_000),
+    plannedMs: rebootMs,
+    isOftenBrief: true,
   }),
   "service-waits": opens("critical", "service", "accepts no writes: too few replicas are in sync", {
     advice: restoreReplicas,

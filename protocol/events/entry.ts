@@ -46,6 +46,8 @@ interface Alert<Kind> extends Display {
   readonly despiteSilentSite?: true
   /** A node reports a planned start with severity `info`. It is then sent only if it lasts this long. */
   readonly plannedMs?: Millis
+  /** Normal operation causes it for a moment. It counts towards flapping only if it lasts for `forMs`. */
+  readonly isOftenBrief?: true
 }
 
 interface Delays {

@@ -23,6 +23,9 @@ export const statusKinds = {
     advice: "Healthy services may be interrupted. `quorumbeat status` on that node says what it lacks.",
   }),
   "service-impaired": opens("warning", "service", "has a fault on one of its nodes", { advice: seeStatus }),
+  "service-full": opens("critical", "service", "has no space left for its data", {
+    advice: "Writes fail, or are about to. Free up space, or enlarge the disk or the mirror (`size_mb`).",
+  }),
   "service-unreachable": opens("critical", "service", "is running, but clients cannot reach it", {
     advice: "Check the owner's firewall and routes. `quorumbeat status` gives the reason.",
     manual: "how-to/set-up/clients.md#nodes-that-clients-cannot-reach",

@@ -251,8 +251,8 @@ class CloneKeeper {
   }
 
   /**
-   * Restarts a resource without a report, so that the services which follow the clone stay (SPEC S29.5). A
-   * resource that fails again soon is reported, because it would otherwise look healthy while it crashes.
+   * Restarts a resource while the clone still counts as running, so that the services which follow it stay
+   * (SPEC S29.5). If the resource keeps crashing, the clone counts as stopped, and those services move.
    */
   #restartsInPlace(resource: string, reason: string): boolean {
     const now = monotonicNow()
@@ -263,6 +263,7 @@ class CloneKeeper {
     if (this.#order !== "run" || recent.length >= restartLimit || isRepeated) return false
     this.#log("warn", "service-restarting", { service: this.#name, from: resource, reason })
     this.#state = "failed"
+    this.#report(true, `${endings.restarting}: ${reason}`)
     this.#start(resource)
     return true
   }

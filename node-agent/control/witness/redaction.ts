@@ -100,7 +100,7 @@ function sentence(text: string, names: ReadonlySet<string>): string {
 
 /** Words that say where or in which action something happened. */
 const placeWords = new Set(
-  "on pointer start stop monitor promote demote status off reboot systemctl".split(" "),
+  "on of pointer start stop monitor promote demote status off reboot systemctl".split(" "),
 )
 /** The values are narrow, so that output which imitates an ending discloses little. */
 const endingPatterns: Readonly<Record<keyof typeof endings, string>> = {

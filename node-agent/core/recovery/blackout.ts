@@ -79,9 +79,12 @@ export function checkBlackout(step: ServiceStep): void {
   if (isDue || reporter !== siteStart.reporter)
     noteSiteStart(node, { ...siteStart, reporter, until, ...(isDue && { hasReported: true }) })
   if (!isDue) return
-  const missing =
-    absent.length === 0 ? "" : `; it restarted without ${absent.map(({ name }) => name).join(", ")}`
-  const detail = `no node of the site was running, and there was no clean shutdown${missing}`
+  const missing = absent.map(({ name }) => name).join(", ")
+  // Only an absent node knows whether it ran on after the crash, and how it stopped.
+  const detail =
+    absent.length === 0
+      ? "no node of the site was running, and there was no clean shutdown"
+      : `a node has crashed, and the site restarted without ${missing}, which may have kept running after that crash`
   report(step, "site-restarted", self.site, detail, { cause: `r${last.ring}` })
 }
 

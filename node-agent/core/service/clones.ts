@@ -60,7 +60,7 @@ function tell(step: ServiceStep, service: ServiceName, { runs, stop, reason }: C
   const phase = stop ?? phaseOf(runs)
   const known = node.view.phases.get(node.self.id)?.get(service)
   const shortReason = reason.slice(0, 80)
-  if (known?.phase === phase && (runs || known.reason === shortReason)) return
+  if (known?.phase === phase && known.reason === shortReason) return
   if (!beginAct(node, `phase:${service}:${phase}:`)) return
   order(step, { kind: "phase", service, phase, epoch: undefined, failed: false, reason: shortReason })
 }
@@ -73,6 +73,7 @@ export interface CloneStatus {
   readonly instances: readonly {
     readonly node: string
     readonly state: "running" | "stopped" | "stopping" | "failed"
+    /** A running instance has a reason only while it restarts a resource (SPEC S29.5). */
     readonly reason: string
     /** Neither the node's standby nor maintenance keeps it from running. */
     readonly expected: boolean
@@ -86,9 +87,8 @@ export function clonesStatus({ config, ordered, view }: ServiceState): readonly 
     instances: config.nodes.flatMap(({ id, name: node }) => {
       if (!nodes.includes(id) || view?.members.includes(id) !== true) return []
       const reported = view.phases.get(id)?.get(name)
-      const isRunning = reported?.phase === "running"
       const expected = !isInStandby(ordered, id) && ordered.maintenance !== true
-      const reason = isRunning ? "" : (reported?.reason ?? "")
+      const reason = reported?.reason ?? ""
       const state = (["running", "stopping", "failed"] as const).find((each) => each === reported?.phase)
       return [{ node, state: state ?? "stopped", reason, expected }]
     }),

@@ -41,6 +41,8 @@ export const inabilities = [
   "optional-failed",
   /** A minor resource has failed to stop. Only an impairment has this cause (SPEC MR7). */
   "resource-stuck",
+  /** The start of a minor resource takes long. Only an impairment has this cause (SPEC MR4). */
+  "resource-starting",
   /** A command, a resource agent or a unit is missing or cannot be run. */
   "no-program",
   /** A configuration file of a resource has an error, so the agent cannot change its settings (SPEC PG31). */

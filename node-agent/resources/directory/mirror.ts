@@ -6,7 +6,7 @@ import { createHmac } from "node:crypto"
 import { join } from "node:path"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
-import type { InstanceDetails, Position } from "../../core/step/replica.ts"
+import { type InstanceDetails, noSpace, type Position } from "../../core/step/replica.ts"
 import { readOptional } from "../../host/kernel/optional-files.ts"
 import { noTimeLimit } from "../../host/programs/outcome.ts"
 import type { DriverContext, Right } from "../context.ts"
@@ -131,7 +131,7 @@ export class Mirror extends DrbdReplica {
   protected async tearDown(): Promise<void> {
     const { minor } = this.#config
     this.#stamper = undefined
-    for (const topic of ["room", "resize", "errors"]) this.shown.set(topic, undefined)
+    for (const topic of ["room", noSpace, "resize", "errors"]) this.shown.set(topic, undefined)
     if (this.look().isPrimary) await this.#mounts.unmount(() => this.drbd.demote(minor), this.context.log)
     if (this.look().isUp) await this.part()
     if (usedMinors().includes(minor)) await this.drbd.down(this.#name)
@@ -226,7 +226,11 @@ export class Mirror extends DrbdReplica {
     if (!state.isPrimary || state.isSuspended) return
     await this.#noting("resize", "its file system cannot grow", () => this.#fillImage(state))
     this.shown.set("errors", this.#mounts.errors())
-    if (this.#isRoomDue) this.shown.set("room", await this.#mounts.room(sizeOfDevice(`drbd${minor}`)))
+    if (this.#isRoomDue) {
+      const { isFull, ...note } = await this.#mounts.room(sizeOfDevice(`drbd${minor}`))
+      this.shown.set(noSpace, isFull ? note : undefined)
+      this.shown.set("room", isFull ? undefined : note)
+    }
     this.#isRoomDue = false
   }
 

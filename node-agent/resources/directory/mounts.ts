@@ -110,7 +110,7 @@ export class Mounts {
   }
 
   /** A child asks, so that the agent never waits for the mirror. `size` is that of the device, in MB. */
-  async room(size: number): Promise<Note> {
+  async room(size: number): Promise<Note & { readonly isFull?: boolean }> {
     const printed = await this.#tools.read(["stat", "--file-system", "--format=%S %b %a %c %d", this.root])
     const [blockSize = 0, blocks = 0, freeBlocks = 0, files = 0, freeFiles = 0] = printed
       .split(" ")
@@ -122,10 +122,13 @@ export class Mounts {
     if (Math.max(used, usedFiles) < fullShare) return { effect: "info", text: room }
     return {
       effect: "fault",
+      isFull: free < 1 || freeFiles === 0,
       text:
-        used >= fullShare
-          ? `${free < 1 ? endings.mirrorFull : endings.mirrorNearlyFull}: ${room}`
-          : endings.fewInodes,
+        freeFiles === 0
+          ? endings.noInodes
+          : used >= fullShare
+            ? `${free < 1 ? endings.mirrorFull : endings.mirrorNearlyFull}: ${room}`
+            : endings.fewInodes,
       fix: "Raise size_mb in a copy of cluster.toml, and run quorumbeat config apply FILE",
     }
   }

@@ -141,12 +141,11 @@ export class SystemdResource implements Resource {
     if (finding.kind === "running") return this.#noteDaemons()
     const main = this.#group?.main
     if (main?.ActiveState === "failed" && main.Result !== "")
-      throw new Error(`the unit has failed with result ${main.Result}`)
+      throw new Error(`${endings.unitFailed} with result ${main.Result}`)
     // systemd starts the members of a unit that it skips.
     if (main?.ActiveState === "inactive" && !signal.aborted) this.#unmet = await this.#unmetCondition()
     if (finding.kind !== "stopped") throw new Error(this.#unmet ?? finding.reason)
-    const reason =
-      status === 0 ? "systemd skipped the unit, or it has exited" : `systemctl: ${endings.exited(status)}`
+    const reason = status === 0 ? endings.unitSkipped : `systemctl: ${endings.exited(status)}`
     throw new Error(this.#unmet ?? reason)
   }
 

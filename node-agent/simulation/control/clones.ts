@@ -31,7 +31,7 @@ export class WorldClones {
     this.#clones.set(`${host.id}:${service}`, { order, runs })
     if (order === "stop") this.#become(host, service, false, "in standby")
     else if (order === "run") this.#startAfter(host, service, startTime)
-    else this.#become(host, service, runs, "not running")
+    else this.#become(host, service, runs, runs ? "" : "not running")
   }
 
   /** The clone crashes, and is restarted. */

@@ -1,8 +1,9 @@
-/** The members that cannot run a service, as the status lists them (SPEC S23, S31). */
+/** The members that cannot run a service or a part of it, as the status lists them (SPEC S23, S31, MR5). */
 import type { ServiceName } from "../../../protocol/units.ts"
 import { expectedObstacleIn, obstacleIn } from "../../core/replicated/cause.ts"
 import { checkObstacle } from "../../core/service/checks/status.ts"
 import type { ServiceState } from "../../core/service/state.ts"
+import type { Obstacle } from "../../core/step/obstacle.ts"
 import { nameOf } from "../../core/step/step.ts"
 
 export interface UnableNode {
@@ -23,4 +24,24 @@ export function unableNodes(node: ServiceState, name: ServiceName): readonly Una
     const found = obstacle ? { ...obstacle, ...expected } : checkObstacle(node, service, member)
     return found === undefined ? [] : [{ node: nameOf(node, member), ...found }]
   })
+}
+
+export interface IncompleteNode extends Obstacle {
+  readonly node: string
+  /** How many preferred resources it cannot run. */
+  readonly lacks: number
+}
+
+/** Undefined if there are none. */
+export function incompleteNodes(
+  node: ServiceState,
+  name: ServiceName,
+): readonly IncompleteNode[] | undefined {
+  const found = [...(node.view?.phases ?? [])].flatMap(([member, phases]) => {
+    const expected = phases.get(name)?.expected
+    if (expected?.lacks === undefined) return []
+    const { cause, detail, lacks } = expected
+    return [{ node: nameOf(node, member), cause, detail, lacks }]
+  })
+  return found.length === 0 ? undefined : found
 }

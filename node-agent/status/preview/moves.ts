@@ -6,6 +6,7 @@ import { isInMaintenance } from "../../core/replicated/apply.ts"
 import { flawText } from "../../core/service/checks/status.ts"
 import { missingOn } from "../../core/service/clones.ts"
 import { reasonClause } from "../../core/service/coordinator/reasons.ts"
+import { failingStop } from "../../core/service/plan/failing-stops.ts"
 import { assignmentIn, type Hypothesis } from "../../core/service/plan/hypothesis.ts"
 import { planOf, strandedBy } from "../../core/service/plan/plan.ts"
 import { lostToClients, obstacleOnNode } from "../../core/service/plan/targets.ts"
@@ -13,6 +14,8 @@ import { lostToClients, obstacleOnNode } from "../../core/service/plan/targets.t
 /** Why a standby of the node would stop a service, or leave one where it is. */
 export function evacuationObstacle(model: Hypothesis, node: NodeConfig): string | undefined {
   const command = { kind: "node-standby", node: node.id } as const
+  const failing = failingStop(model.node, command)
+  if (failing !== undefined) return failing
   for (const [name, reason] of strandedBy(model, command)) {
     const runs = `${name} runs on ${node.name}`
     if (reason.code === "manual")

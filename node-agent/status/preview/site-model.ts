@@ -160,11 +160,19 @@ function phasesOn(
   const isHere = ({ node }: { readonly node: string }) => node === member.name
   const phases = new Map<ServiceName, ReportedPhase>()
   for (const { name } of config.services) {
-    const { unable = [] } = facts.services?.find((each) => each.name === name) ?? {}
+    const {
+      unable = [],
+      incomplete = [],
+      owner,
+      impairment,
+    } = facts.services?.find((each) => each.name === name) ?? {}
     const detail =
       unable.find(isHere)?.detail ?? facts.unready?.find(({ service }) => service === name)?.reason
+    const isStuck = owner === member.name && impairment?.cause === "resource-stuck"
+    const minor = isStuck ? impairment : incomplete.find(isHere)
+    const able: ReportedPhase = minor ? { ...stopped, expected: { ...minor, isUncertain: true } } : stopped
     // Placement treats all obstacles alike.
-    phases.set(name, detail === undefined ? stopped : { ...stopped, cause: "no-program", detail })
+    phases.set(name, detail === undefined ? able : { ...stopped, cause: "no-program", detail })
   }
   for (const { name, nodes } of config.clones ?? []) {
     const phase = facts.clones?.find((each) => each.name === name)?.instances.find(isHere)?.state ?? "running"

@@ -67,7 +67,12 @@ import { type FaultyDisk, faultyDisks } from "../../core/ticket/reports/disks.ts
 import { witnessPathAt } from "../../core/ticket/reports/standby-reports.ts"
 import { holderHeard, type TicketStatus, ticketStatus } from "../../core/ticket/reports/status.ts"
 import { holdsTicket, needsTicket } from "../../core/ticket/votes.ts"
-import { type UnableNode, unableNodes } from "../forecast/unable-nodes.ts"
+import {
+  type IncompleteNode,
+  incompleteNodes,
+  type UnableNode,
+  unableNodes,
+} from "../forecast/unable-nodes.ts"
 import { type ForceStatus, forceStatus } from "./force.ts"
 import { type RingKeyStatus, ringKeyStatus } from "./key-rotation.ts"
 import {
@@ -234,6 +239,8 @@ export interface NodeStatus extends GateStatus, LeftoverStatus, ForceStatus, Par
     readonly down: boolean
     /** Nodes that are unable to run the service at the moment, through no fault of the service. */
     readonly unable: readonly UnableNode[]
+    /** Members that cannot run all its preferred resources. Left out if there are none. */
+    readonly incomplete?: readonly IncompleteNode[] | undefined
     /** Members on which the service is not in the state that was ordered. Left out if there are none. */
     readonly findings?: readonly ServiceFinding[] | undefined
     /** Another site that has lost the ticket, and has not finished stopping the service. */
@@ -470,6 +477,7 @@ function serviceStatus(
     unstopped_at: unstoppedAt(node, record.service),
     dual_active: node.dualActiveServices.has(record.service) || undefined,
     unable: unableNodes(node, record.service),
+    incomplete: incompleteNodes(node, record.service),
     impairment: phase && impairmentIn(phase),
     ...reachStatus(node, record),
     safety: service === undefined ? undefined : safetyNow(node, service, now),

@@ -141,7 +141,10 @@ function maintenanceIn({ maintenance, services }: Status): readonly Problem[] {
 
 function brokenClones({ name, instances }: CloneStatus): readonly Problem[] {
   return instances
-    .filter(({ state, expected }) => state === "failed" || (expected && state !== "running"))
+    .filter(
+      ({ state, expected, reason }) =>
+        state === "failed" || (expected && (state !== "running" || reason !== "")),
+    )
     .map(({ node, state, reason }) =>
       problemOf({ code: "clone-broken", node, service: name, cause: state, detail: reason }),
     )

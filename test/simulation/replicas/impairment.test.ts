@@ -1,6 +1,7 @@
 /** A fault of a program that runs on top of replicated data. */
 import { expect, test } from "vitest"
 import { redactedStatus } from "../../../node-agent/control/witness/redaction.ts"
+import { noSpace } from "../../../node-agent/core/step/replica.ts"
 import { openProblems } from "../../../node-agent/status/verdict/problems/open.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { nodeId } from "../../../protocol/units.ts"
@@ -27,14 +28,17 @@ test("[CT10] a paused container degrades the status on each node and pages, and 
   expect(judge(answerAt(world, 1)).state).toBe("healthy")
 })
 
-test("[W27] the page for a full mirror says so", () => {
+test("[W27] the page for a full mirror is critical, and says so", () => {
   const config = calmConfigOf("1x2")
   const world = started(config)
   settled(world, () => setAt(world, 1).length === 2, 2_000)
-  const notes = [{ topic: "room", effect: "fault", text: "its mirror is full: about 0 MB are free" }] as const
+  const notes = [
+    { topic: noSpace, effect: "fault", text: "its mirror is full: about 0 MB are free" },
+  ] as const
   world.event(nodeId(1), { kind: "replica-told", service: ledger, told: { kind: "notes", notes } })
   world.run(3_000)
   expect(openProblems(redactedStatus(answerAt(world, 1), config))).toMatchObject([
+    { kind: "service-full", text: expect.stringMatching(/its mirror is full$/) },
     { kind: "replica-fault", text: expect.stringMatching(/its mirror is full$/) },
   ])
 })

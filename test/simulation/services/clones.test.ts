@@ -1,8 +1,10 @@
 /** A service that runs on all nodes, and one that is placed only where the first runs, with the real core (SPEC S29, S30). */
 import { expect, test } from "vitest"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
 import { configOf, ipService } from "../../support/layouts.ts"
+import { answerAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 
 const [proxy, web] = ["proxy", "web"]
@@ -79,4 +81,16 @@ test("[S29] a command for a clone is refused with the reason", () => {
       message: expect.stringContaining("proxy is a clone"),
     })
   }
+})
+
+test("[S29] a restart in place degrades the status of each member, and moves no service", () => {
+  const world = formed()
+  const statesWith = (reason: string) => {
+    world.event(nodeId(1), { kind: "clone-told", service: serviceName(proxy), runs: true, reason })
+    world.run(5_000)
+    expect(world.active(web)).toEqual([1])
+    return [1, 2].map((id) => judge(answerAt(world, id)).state)
+  }
+  expect(statesWith("restarting: one: not running")).toEqual(["degraded", "degraded"])
+  expect(statesWith("")).toEqual(["healthy", "healthy"])
 })

@@ -117,3 +117,14 @@ test("[A26] a node that returns alone reports it, and a later one repeats it onl
   world.run(15_000)
   expect(raised(world)).toHaveLength(2)
 })
+
+test("[A26] a node that crashed earlier and returns alone does not claim to know how the other one stopped", () => {
+  const world = started("1x2")
+  world.powerOff(1)
+  world.run(10_000)
+  stop(world, 2)
+  start(world, 1)
+  expect(raised(world)).toMatchObject([
+    { fields: { detail: expect.stringContaining("without n2, which may have kept running") } },
+  ])
+})

@@ -212,7 +212,9 @@ function begin(
   const wasResolved = known.phase === "resolved"
   // The returns of a brief incident are one spell, and do not make it flap. Nor does planned work.
   const isSameSpell = known.isBrief && !wasResolved
-  const isUncounted = isSameSpell || known.plannedUntil !== undefined
+  const wasNormal =
+    entry.isOftenBrief && wasResolved && (known.beginnings.at(-1) ?? 0) + forMs > (known.resolvedAt ?? now)
+  const isUncounted = isSameSpell || wasNormal || known.plannedUntil !== undefined
   const beginnings = withBeginning(isUncounted ? known.beginnings.slice(0, -1) : known.beginnings, now)
   const again = {
     ...known,

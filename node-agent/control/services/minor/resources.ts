@@ -8,7 +8,7 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import { defaults } from "../../../../protocol/configuration/profiles.ts"
 import { endings } from "../../../../protocol/public-phrases.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
-import { elapsed, type Millis } from "../../../../protocol/units.ts"
+import { type AdjustedInstant, elapsed, type Millis } from "../../../../protocol/units.ts"
 import type { Obstacle } from "../../../core/step/obstacle.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
 import type { Right } from "../../../resources/context.ts"
@@ -34,6 +34,8 @@ interface Minor {
   readonly needs: readonly Minor[]
   /** Parts of a `failed` resource may still run. It is `stuck` if its stop has failed too. */
   state: "stopped" | "running" | "failed" | "stuck"
+  /** Undefined unless a start is under way. */
+  startingSince: AdjustedInstant | undefined
   failures: Failures | undefined
   /** It has not run since its latest failure. This outlasts a stop of the service. */
   isBroken: boolean
@@ -49,7 +51,15 @@ interface Run {
   isStarting: boolean
 }
 
-const worstFirst: readonly Obstacle["cause"][] = ["resource-stuck", "preferred-failed", "optional-failed"]
+const worstFirst: readonly Obstacle["cause"][] = [
+  "resource-stuck",
+  "preferred-failed",
+  "optional-failed",
+  "resource-starting",
+]
+
+/** Time in ms after which a start is shown. Without this wait, every switchover would degrade the status. */
+const slowStart = 5_000
 
 export class MinorResources {
   /** Replaced by a live change. */
@@ -138,18 +148,19 @@ export class MinorResources {
     this.#repairIfDue()
   }
 
-  /** The resources that have failed here. Other members learn only of the first. */
+  /** The resources that have failed here, or are slow to start. Other members learn only of the first. */
   get impairments(): readonly Obstacle[] {
     const isRunning = this.#run !== undefined
     return this.#all
       .flatMap((minor) => {
         const { failures, isBroken } = minor
-        if (failures === undefined) return []
+        if (failures === undefined) return isRunning ? unfinishedStart(minor) : []
         if (minor.state === "stuck" && isRunning)
           return { cause: "resource-stuck", detail: failures.reason } as const
         if (isBroken) return this.#obstacleOf(minor, failures.reason)
-        const isUnstable = isRunning && keepsFailing(failures, monotonicNow())
-        return isUnstable ? this.#obstacleOf(minor, endings.keepsFailing) : []
+        if (!isRunning) return []
+        const isUnstable = keepsFailing(failures, monotonicNow())
+        return isUnstable ? this.#obstacleOf(minor, endings.keepsFailing) : unfinishedStart(minor)
       })
       .sort((a, b) => worstFirst.indexOf(a.cause) - worstFirst.indexOf(b.cause))
   }
@@ -214,6 +225,7 @@ export class MinorResources {
       monitors,
       needs: [...new Set(needs)],
       state: "stopped",
+      startingSince: undefined,
       failures: undefined,
       isBroken: false,
       isGivenUp: false,
@@ -270,10 +282,14 @@ export class MinorResources {
       .then((expected) => expected && resource.obstacle())
       .catch(() => undefined)
     if (missing !== undefined) {
-      this.#noteFailure(minor, "operation", missing.detail)
+      // The witness sees only this prefix, because the detail quotes the configuration.
+      const prefix = missing.cause === "no-program" ? `${endings.noProgram}: ` : ""
+      this.#noteFailure(minor, "operation", prefix + missing.detail)
       return this.#noteStopped(minor)
     }
+    minor.startingSince = monotonicNow()
     const failed = await startFrom(this.#sequenceOf(minor), 0, run.right, signal)
+    minor.startingSince = undefined
     if (signal.aborted) return
     if (failed === undefined) return this.#noteRunning(minor)
     this.#noteFailure(minor, "operation", reasonOf(failed.cause))
@@ -316,6 +332,11 @@ export class MinorResources {
   get #failureTimeout(): Millis {
     return this.service.failureTimeout ?? defaults.failureTimeout
   }
+}
+
+function unfinishedStart({ name, startingSince }: Minor): readonly Obstacle[] {
+  if (startingSince === undefined || elapsed(startingSince, monotonicNow()) < slowStart) return []
+  return [{ cause: "resource-starting", detail: `${name}: ${endings.stillStarting}` }]
 }
 
 function isPreferred({ member }: Minor): boolean {

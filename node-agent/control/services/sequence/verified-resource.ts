@@ -3,6 +3,7 @@
  * Addresses and ports need no verification, because the agent itself changes them in the kernel.
  */
 import { setTimeout as sleep } from "node:timers/promises"
+import { endings } from "../../../../protocol/public-phrases.ts"
 import { type AdjustedInstant, after, elapsed, millis } from "../../../../protocol/units.ts"
 import type { ExpectedObstacle } from "../../../core/step/obstacle.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
@@ -125,7 +126,7 @@ export class VerifiedResource {
           now >= (isDown ? after(since, downTimeout) : deadline) ||
           (await this.resource.precheck()) !== undefined
         )
-          throw new Error(`no check has passed: ${"reason" in finding ? finding.reason : "not running"}`)
+          throw new Error(`${endings.noCheckPassed}: ${"reason" in finding ? finding.reason : "not running"}`)
         await pause(since, signal)
       }
     } finally {
@@ -215,7 +216,7 @@ export class VerifiedResource {
     if (finding.kind === "running" && !this.#proof.isProven && this.#record.baseline === undefined)
       this.#note({ baseline: "running" })
     if (!this.#isStopped(finding))
-      throw new Error("reason" in finding ? `not confirmed: ${finding.reason}` : "it is still running")
+      throw new Error("reason" in finding ? `not confirmed: ${finding.reason}` : endings.stillRunning)
     if (finding.kind !== "running" && this.#hasPassed && !this.alwaysPasses) this.#proof.prove()
     const left = before.length === 0 ? [] : await this.#endProcesses(before, deadline, finding)
     const baseline = finding.kind === "stopped" ? finding.kind : this.#record.baseline

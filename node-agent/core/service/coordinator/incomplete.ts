@@ -4,6 +4,7 @@
  */
 import { isMinor } from "../../../../protocol/configuration/services.ts"
 import type { NodeId, ServiceName } from "../../../../protocol/units.ts"
+import type { View } from "../../quorum/state.ts"
 import { updateView } from "../../quorum/view.ts"
 import type { ExpectedObstacle } from "../../step/obstacle.ts"
 import { withEntry } from "../../step/step.ts"
@@ -26,10 +27,13 @@ export function minorObstacle(placing: ServiceInView, member: NodeId): Exclusion
   const { service, record, view } = placing
   const owner = record.assignment?.owner
   if (owner === undefined) return undefined
-  if (view.phases.get(owner)?.get(service.name)?.expected?.cause === "resource-stuck")
-    return { code: "owner-stuck" }
+  if (hasStuckResource(view, service.name, owner)) return { code: "owner-stuck" }
   const lacksMore = lacksOn(placing, member) > lacksOn(placing, owner)
   return lacksMore ? { code: "lacks-resource", service: service.name } : undefined
+}
+
+export function hasStuckResource({ phases }: View, service: ServiceName, owner: NodeId): boolean {
+  return phases.get(owner)?.get(service)?.expected?.cause === "resource-stuck"
 }
 
 /**

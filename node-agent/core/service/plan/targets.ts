@@ -25,6 +25,7 @@ import { excludedText, reasonClause } from "../coordinator/reasons.ts"
 import { reachObstacle } from "../pointers/reach.ts"
 import { whyNoPromotion, whyReadOnly } from "../replicas/instance-notes.ts"
 import type { ServiceState } from "../state.ts"
+import { failingStop } from "./failing-stops.ts"
 import { hypothesisOf } from "./hypothesis.ts"
 import { planOf, strandedBy } from "./plan.ts"
 
@@ -167,7 +168,8 @@ export function consequencesOf(
   /** The service for whose move the ticket moves. That move starts it at the other site. */
   moved?: ServiceName,
 ): readonly string[] {
-  if (command.kind === "service-stop") return stoppedWith(node, command.service)
+  if (command.kind === "service-stop")
+    return stoppedWith(node, command.service).concat(failingStop(node, command) ?? [])
   if (command.kind === "service-move") {
     const obstacle = obstacleOnNode(node, command.service, command.to, now)
     if (obstacle === undefined)

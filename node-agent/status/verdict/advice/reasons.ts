@@ -193,6 +193,11 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
     means: "An optional resource has failed. The service runs without it.",
     advice: minorAdvice,
   },
+  "resource-starting": {
+    means:
+      "A preferred or optional resource has been starting for more than 5 s. The service runs without it.",
+    advice: "If the start usually takes less time, read the resource's log on that node.",
+  },
   "resource-stuck": {
     means:
       "A preferred or optional resource has failed to stop, so a switchover would leave the service down.",

@@ -207,7 +207,7 @@ function runningWords({ verdict, status }: Facts): { readonly text: string; read
     const idle = doing(namesWhere(verdict, "stopped", "maintenance", "nowhere"), "are", "is")
     return some(`${idle} stopped${running.length === 0 ? "" : ". The rest runs"}`)
   }
-  if (instances.some(({ expected, state }) => expected && state !== "running"))
+  if (instances.some(({ expected, state, reason }) => expected && (state !== "running" || reason !== "")))
     return some("a clone does not run on all its nodes")
   const sites = [...new Set(services.map(({ site }) => site))]
   const place = sites.length === 1 && sites[0] !== undefined ? ` at ${sites[0]}` : ""

@@ -1,5 +1,5 @@
 /** Problems of services with replicas. */
-import { writesMissing } from "../../../core/step/replica.ts"
+import { noSpace, writesMissing } from "../../../core/step/replica.ts"
 import type { NodeStatus } from "../../report/status.ts"
 import {
   type Advised,
@@ -34,13 +34,17 @@ export const replicaProblems = {
     ),
   }),
   "replica-note": entry<Note>({
-    means: "An instance has a fault, or has not caught up. Missing writes are critical.",
+    means: "An instance has a fault, or has not caught up. Missing writes and a lack of space are critical.",
     severity: "warning",
-    isCritical: ({ topic }) => topic === writesMissing,
+    isCritical: ({ topic }) => topic === writesMissing || topic === noSpace,
     joinedBy: "node",
     text: ({ service, node, detail }) => `service ${service} on ${node}: ${detail}`,
     fix: givenRemedy,
-    paging: pagesOneOf(["replica-fault", "writes-missing"], noteTarget, `while it catches up, ${excused}`),
+    paging: pagesOneOf(
+      ["replica-fault", "writes-missing", "service-full"],
+      noteTargets,
+      `while it catches up, ${excused}`,
+    ),
   }),
   "writes-wait": entry<OfService & { count: number }>({
     means: "Writes wait for more replicas.",
@@ -73,9 +77,14 @@ export const replicaProblems = {
   }),
 }
 
-function noteTarget(note: Note, status: NodeStatus): Target<"replica-fault" | "writes-missing"> {
-  if (note.topic === writesMissing) return nodeTarget("writes-missing", note, status)
-  return serviceTarget(note.topic === undefined ? undefined : "replica-fault", note, status)
+function noteTargets(
+  note: Note,
+  status: NodeStatus,
+): readonly Target<"replica-fault" | "writes-missing" | "service-full">[] {
+  if (note.topic === writesMissing) return [nodeTarget("writes-missing", note, status)]
+  const fault = serviceTarget(note.topic === undefined ? undefined : "replica-fault", note, status)
+  // The warning stays open, because its resolution would read as a repair.
+  return note.topic === noSpace ? [serviceTarget("service-full", note, status), fault] : [fault]
 }
 
 function exposureTarget({ service, cause }: Exposure, status: NodeStatus): Target<"service-exposed"> {

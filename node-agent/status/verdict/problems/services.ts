@@ -99,7 +99,7 @@ export const serviceProblems = {
     means: "A service keeps running with a fault.",
     severity: "warning",
     text: ({ service, node, cause, detail }) =>
-      `service ${service} runs on ${node}${cause === "optional-failed" ? " without" : ", but"} ${detail}`,
+      `service ${service} runs on ${node}${["optional-failed", "resource-starting"].includes(cause) ? " without" : ", but"} ${detail}`,
     fix: ({ cause, service }) => unableAdvice(cause, service),
     paging: pagesForService("service-impaired"),
   }),
@@ -119,7 +119,7 @@ export const serviceProblems = {
     paging: pagesForService("service-stop-failed"),
   }),
   "clone-broken": entry<Hindered>({
-    means: "An instance of a clone does not run, or failed to stop.",
+    means: "An instance of a clone does not run, is restarting, or failed to stop.",
     severity: "warning",
     joinedBy: "node",
     text: ({ service, cause, node, detail }) =>

@@ -28,7 +28,11 @@ function clonesOf(keys = {}) {
   const reported: string[] = []
   const emit = (event: ControlEvent) => {
     if (event.kind === "clone-told")
-      reported.push(event.runs ? "runs" : `${event.stop === "failed" ? "failed: " : ""}${event.reason}`)
+      reported.push(
+        event.runs
+          ? `runs ${event.reason}`.trim()
+          : `${event.stop === "failed" ? "failed: " : ""}${event.reason}`,
+      )
   }
   const options = {
     config,
@@ -73,14 +77,14 @@ test.each([
   clones.keep(proxy, "run")
   await eventually(() => told.at(-1) === "runs")
   for (let failures = 1; failures <= quiet + 1; failures += 1) {
-    expect(told).toEqual(["not running", "runs"])
     await eventually(
       () => existsSync(join(directory, "two")) && readActivation(directory, proxy)?.phase === "running",
     )
     rmSync(join(directory, "two"))
     await eventually(() => notes().length === 2 + 2 * failures)
   }
-  expect(told[2]).toBe("two: not running")
+  const restarts = Array.from({ length: quiet }, () => ["runs restarting: two: not running", "runs"]).flat()
+  expect(told.slice(0, 3 + restarts.length)).toEqual(["not running", "runs", ...restarts, "two: not running"])
 })
 
 test("[S29] [S34] a clone whose stop fails says so, and keeps its earlier resources", async () => {

@@ -107,6 +107,16 @@ it("[MR2] [MR3] an optional start that hangs delays neither the start nor the re
   expect(notes()).toEqual(["+web", "+app", "+stats", "-app", "+app"])
 })
 
+it("[MR4] a first start that hangs is an impairment until it finishes", async () => {
+  const { start, touch, remove, runner } = shop({ stats: optional })
+  touch("stats.slow")
+  await start()
+  expect(runner.impairments).toEqual([])
+  await until(() => runner.expected?.cause === "resource-starting")
+  remove("stats.slow")
+  await until(() => runner.expected === undefined)
+}, 30_000)
+
 it("[MR3] a crash within the limit restarts the resource and those that need it, and moves nothing", async () => {
   const { start, remove, notes, events, runner } = shop({
     app: { ...preferred, restartLimit: 1 },
@@ -168,7 +178,10 @@ it("[MR2] a missing program keeps the service neither from starting nor from sto
     stats: { ...preferred, start: missing, stop: missing, monitor: missing },
   })
   await start()
-  expect(runner.expected).toMatchObject({ detail: expect.stringContaining("/nonexistent/stats"), lacks: 1 })
+  expect(runner.expected).toMatchObject({
+    detail: expect.stringMatching(/^stats: program unavailable: .*nonexistent.stats/),
+    lacks: 1,
+  })
   expect(await stop()).toMatchObject({ kind: "service-stopped" })
 })
 

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest"
 import { nodeId, siteId } from "../../../../protocol/units.ts"
 import type { ProblemReport, ReportedProblem } from "../../../../protocol/witness/reported-problems.ts"
 import { noEvidence } from "../../../../worker/portable/alerts/evidence.ts"
+import { isFlapping } from "../../../../worker/portable/alerts/flapping.ts"
 import { resolvedBy } from "../../../../worker/portable/alerts/incidents.ts"
 import { withProblems } from "../../../../worker/portable/alerts/problems.ts"
 import { isContradicted, withIncident } from "../../../../worker/portable/alerts/router.ts"
@@ -270,4 +271,17 @@ describe("[A25] one outage pages a receiver once", () => {
     router.take(signal("voice-gained", site, { site })).wait(60)
     expect(sent(router)).toEqual(["trigger voice-lost", "trigger node-down", "resolve voice-lost"])
   })
+})
+
+it.each([
+  [5, false],
+  [40, true],
+])("[A6] a service was alone twice for %i s, so its third time is flapping: %s", (seconds, flaps) => {
+  const router = new Router()
+  for (let count = 0; count < 2; count += 1) {
+    router.take(web("service-alone")).wait(seconds)
+    router.take(web("service-in-sync")).wait(60)
+  }
+  router.take(web("service-alone")).wait(40)
+  expect(isFlapping(router.incident("service-alone"), router.now)).toBe(flaps)
 })
