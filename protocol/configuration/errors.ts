@@ -1,4 +1,5 @@
 /** Configuration errors: their locations, and helpers for their messages. */
+import { mayBeSecret } from "../secrets.ts"
 
 /** Keys and array indices from the top of the file, spelt as in the file. */
 export type ConfigPath = readonly (string | number)[]
@@ -9,14 +10,21 @@ export interface ConfigError {
   readonly message: string
 }
 
-/** Formats a value for an error message. Long strings are truncated. */
+/** Formats a value for an error message. Long strings are truncated, and likely secrets are left out. */
 export function describe(value: unknown): string {
   if (value === undefined || value === null) return "nothing"
+  if (typeof value === "string" && mayBeSecret(value)) return describeSecret(value)
   if (typeof value === "string") return JSON.stringify(value.length > 60 ? `${value.slice(0, 57)}...` : value)
   if (typeof value === "number" || typeof value === "bigint" || typeof value === "boolean")
     return String(value)
   if (Array.isArray(value)) return `an array of ${value.length}`
   return isTable(value) ? "a table" : "a date or time"
+}
+
+/** Like `describe`, for a value that must not be shown. */
+export function describeSecret(value: unknown): string {
+  if (typeof value === "string") return value === "" ? '""' : "a string (hidden, as it may be a secret)"
+  return typeof value === "number" || typeof value === "bigint" ? "a number" : describe(value)
 }
 
 /** Arrays, dates and times are objects too, but not tables. */
@@ -31,7 +39,10 @@ export function isTable(value: unknown): value is Readonly<Record<string, unknow
  * quoted here too.
  */
 export function dotted(path: ConfigPath): string {
-  const part = (key: string) => (/^[A-Za-z0-9_-]+$/.test(key) ? key : JSON.stringify(key))
+  const part = (key: string): string => {
+    if (mayBeSecret(key)) return "(hidden)"
+    return /^[A-Za-z0-9_-]+$/.test(key) ? key : JSON.stringify(key)
+  }
   return path
     .map((key, index) => (typeof key === "number" ? `[${key}]` : `${index === 0 ? "" : "."}${part(key)}`))
     .join("")

@@ -38,7 +38,6 @@ import {
   checkInterval,
   clusterName,
   fenceAgent,
-  filePath,
   integer,
   link,
   listenAddress,
@@ -49,6 +48,7 @@ import {
   plainName,
   publicKey,
   seconds,
+  secretsPath,
   timeLimit,
   truth,
   variables,
@@ -322,7 +322,7 @@ export const fenceKeys = {
   }),
   secretsFile: optional(
     "secrets_file",
-    filePath,
+    secretsPath,
     "File with mode 0400 that contains secret options, one `name=value` per line.",
   ),
   delay: withDefault(
@@ -367,7 +367,7 @@ export const clusterKeys = {
   ).with({ since: 4, liveSince: 4 }),
   salt: optional(
     "salt",
-    pattern(/^[0-9a-f]{32,64}$/, "32 to 64 hexadecimal digits, from `openssl rand -hex 16`"),
+    pattern(/^[0-9a-f]{32,64}$/, "32 to 64 lower-case hexadecimal digits, from `openssl rand -hex 16`"),
     "Random secret that keeps the witness from testing guessed passwords against the checksum. `init` writes one.",
   ).with({ since: 5, liveSince: 5, isSecret: true }),
   timings: optional(

@@ -36,6 +36,16 @@ export function additionsIn(groups: readonly KeyGroup[], found: unknown): readon
   ])
 }
 
+/** Where a key belongs in a file with these groups at its top. Undefined unless there is just one place. */
+export function homeIn(groups: readonly KeyGroup[], name: string): string | undefined {
+  const [home, other] = describeTables({ heading: "", groups }).filter(({ keys }) =>
+    Object.values(keys).some((key) => key.name === name && key.value.tables === undefined),
+  )
+  if (home === undefined || other !== undefined) return undefined
+  if (home.heading === "") return "at the top of the file, before the first table"
+  return `in ${home.heading}${home.kind === undefined ? "" : ` with kind = "${home.kind}"`}`
+}
+
 /** A table as the reference shows it: its heading, and its keys in the order of their description. */
 export interface DescribedTable extends KeyGroup {
   readonly heading: string

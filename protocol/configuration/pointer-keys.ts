@@ -25,5 +25,6 @@ export const pointerKeys = {
 export function checkPointerKeys(table: Table, isPointer: boolean | undefined): void {
   if (isPointer !== false) return
   for (const { name } of [pointerKeys.probe, pointerKeys.runsPerHour])
-    if (has(table, name)) refuse(table, name, "found without pointer = true, expected none [PT1]")
+    if (has(table, name))
+      refuse(table, name, "found without pointer = true; add pointer = true, or remove this key [PT1]")
 }

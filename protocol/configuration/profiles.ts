@@ -163,6 +163,9 @@ export const timingsOfNewClusters = {
   voice_ttl_ms: 40_000,
 } as const
 
+/** `mandate_ttl_ms` for the profile `relaxed`, whose ring is too slow for that of new clusters. */
+export const relaxedMandateTtl = 6_000
+
 /** What `wan_profile = "metro"` changes in a profile. */
 export const metroTimings = {
   /**

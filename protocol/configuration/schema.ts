@@ -15,12 +15,16 @@
  * `constructor`, `prototype` and `__proto__`, and its checks of a list do not run if one element is wrong.
  */
 import { assert } from "../assert.ts"
-import { type ConfigError, type ConfigPath, describe, isTable, nearest } from "./errors.ts"
+import { type ConfigError, type ConfigPath, describe, describeSecret, isTable } from "./errors.ts"
+import { type HomeOf, spellingAdvice, unknownKey } from "./mistakes.ts"
 
 /** A location in the file being read. All locations of one file share the list of errors. */
 interface Place {
   readonly path: ConfigPath
   readonly errors: ConfigError[]
+  /** No error shows a value at or below this place. */
+  readonly isSecret?: true | undefined
+  readonly homeOf?: HomeOf | undefined
 }
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -49,7 +53,7 @@ export interface Value<Valid, Draft = Valid | undefined> {
 
 /** Properties of a key besides its value, set with `.with({ ... })`. */
 export interface Traits {
-  /** The value may contain a password, so differences name the key and never show the value. */
+  /** The value may contain a password, so errors and differences name the key and never show the value. */
   readonly isSecret?: true
   /** First protocol version whose agents can read the key (SPEC LC8.8). Left out for the keys of 0.1.0. */
   readonly since?: number
@@ -191,7 +195,7 @@ function key<Valid, Draft>(
     ...parts,
     read: (table) =>
       has(table, name)
-        ? value.read(table.fields[name], { path: [...table.path, name], errors: table.errors })
+        ? value.read(table.fields[name], below(table, name, parts.isSecret))
         : whenLeftOut(table),
     settle: (draft) => value.settle(draft),
     with: (traits) => ({ ...key({ ...parts, ...traits }, whenLeftOut), ...traits }),
@@ -222,8 +226,8 @@ export function single<T>(
       const read = parse(found)
       if (read !== undefined) return read
       const correct = typeof found === "string" ? meant(found) : undefined
-      const advice = correct === undefined ? "" : `; did you mean "${correct}"?`
-      note(at, `found ${describe(found)}, expected ${expected}${advice}`)
+      const advice = correct === undefined ? spellingAdvice(found, parse) : `; did you mean "${correct}"?`
+      note(at, `found ${shown(found, at)}, expected ${expected}${advice}`)
       return undefined
     },
     settle: sure,
@@ -281,14 +285,14 @@ export function entries<T>(
     nothing: {},
     read(found, at) {
       if (!isTable(found)) {
-        note(at, `found ${describe(found)}, expected a table`)
+        note(at, `found ${shown(found, at)}, expected a table`)
         return {}
       }
       const all = Object.entries(found)
       if (all.length > max) note(at, `found ${all.length} entries, expected at most ${max}`)
       const read = all.flatMap(([key, member]) => {
         const place = below(at, key)
-        const readKey = name.read(key, place)
+        const readKey = name.read(key, { ...place, isSecret: undefined })
         const readMember = value.read(member, place)
         return readKey === undefined || readMember === undefined ? [] : [[readKey, readMember] as const]
       })
@@ -405,25 +409,18 @@ export function readTable<Draft>(
   at: Place,
 ): Draft | undefined {
   if (!isTable(found)) {
-    note(at, `found ${describe(found)}, expected a table`)
+    note(at, `found ${shown(found, at)}, expected a table`)
     return undefined
   }
   const known = content.allowed(found)
   const unknown = Object.keys(found).filter((name) => !known.includes(name))
-  for (const name of unknown.slice(0, unknownShown)) note(below(at, name), unknownKey(name, known))
+  for (const name of unknown.slice(0, unknownShown)) note(below(at, name), unknownKey(name, known, at.homeOf))
   if (unknown.length > unknownShown) note(at, `${unknown.length - unknownShown} more unknown keys`)
   return content.read({ ...at, fields: found })
 }
 
 /** How many unknown keys are listed per table. A table with more is probably not meant for this file. */
 const unknownShown = 50
-
-function unknownKey(name: string, known: readonly string[]): string {
-  const near = nearest(name, known)
-  return near === undefined
-    ? `unknown key, expected one of ${known.join(", ")}`
-    : `unknown key, did you mean ${near}?`
-}
 
 function readKeys<K extends Keys>(keys: K, table: Table): DraftOf<K> {
   const fields = Object.entries(keys).map(([field, key]) => [field, key.read(table)])
@@ -451,7 +448,10 @@ function elementsOf(
   { min, max }: Count,
 ): readonly unknown[] | undefined {
   if (!Array.isArray(found)) {
-    note(at, `found ${describe(found)}, expected ${expected}`)
+    note(
+      at,
+      `found ${shown(found, at)}, expected ${expected}${typeof found === "string" ? ", in square brackets" : ""}`,
+    )
     return undefined
   }
   if (found.length < min || found.length > max) note(at, `found ${found.length}, expected ${expected}`)
@@ -459,8 +459,12 @@ function elementsOf(
   return Array.from(found.slice(0, max))
 }
 
-function below({ path, errors }: Place, part: string | number): Place {
-  return { path: [...path, part], errors }
+function below(at: Place, part: string | number, isSecret = at.isSecret): Place {
+  return { path: [...at.path, part], errors: at.errors, homeOf: at.homeOf, isSecret }
+}
+
+function shown(found: unknown, { isSecret }: Place): string {
+  return isSecret ? describeSecret(found) : describe(found)
 }
 
 function note({ path, errors }: Place, message: string): void {

@@ -8,7 +8,6 @@
 import { type Millis, millis } from "../units.ts"
 import { formatUdpAddress } from "./address.ts"
 import type { LinkThresholds, NodeConfig, SpareLink, Timings, UdpAddress } from "./cluster.ts"
-import { figure } from "./errors.ts"
 
 /** Slots on a shared disk. A node writes to the slot given by its id modulo this number. */
 export const diskSlots = 64
@@ -140,18 +139,6 @@ function timingsOver(timings: Timings, spare: SpareLink, nodes: number): SpareTi
       gatherWait: millis(Math.max(timings.gatherWait, 2 * retransmit + lateness)),
     },
   }
-}
-
-/** T18: whether the ring would keep its lease over this link alone. Returns undefined if it does. */
-export function leaseTooShort(
-  { lease }: Timings,
-  { spare, timings, leaseMin }: SpareTimings,
-): string | undefined {
-  if (lease >= leaseMin) return undefined
-  const { pass, misses, retransmit, lateness } = timings
-  const figures = `${figure(lease)} >= 3 * ${pass} + ${misses} * ${retransmit} + ${lateness} = ${leaseMin}`
-  const faster = spare.kind === "serial" ? ", or a faster serial line" : ""
-  return `lease_ms >= 3 * pass + misses * retransmit + lateness_ms over ${formatSpareLink(spare)} alone: ${figures} is false; set lease_ms = ${leaseMin}${faster} [T18]`
 }
 
 /**

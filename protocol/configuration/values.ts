@@ -39,11 +39,18 @@ export function name<T>(identity: (text: string) => T): Value<T> {
 }
 
 /** 32 bytes in base64url without padding: the last of the 43 characters carries only four bits. */
-export const publicKey = pattern(
-  /^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$/,
-  "an Ed25519 public key: 32 bytes as 43 characters of base64url",
-  "public key",
+export const publicKey = concealed(
+  pattern(
+    /^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$/,
+    "an Ed25519 public key: 32 bytes as 43 characters of base64url",
+    "public key",
+  ),
 )
+
+/** For a value that is no secret, but in whose place people paste one. Errors do not show it. */
+function concealed<T>(value: Value<T>): Value<T> {
+  return { ...value, read: (found, at) => value.read(found, { ...at, isSecret: true }) }
+}
 
 /** A valid argument for `execve`: no NUL, at most 4 KB. */
 function isArgument(found: unknown): found is string {
@@ -81,6 +88,7 @@ export const directoryPath = absolutePath(
 )
 export const dataPath = absolutePath("an absolute path, for example /var/lib/mosquitto")
 export const filePath = absolutePath("a file's absolute path, for example /etc/quorumbeat/ipmi.secrets")
+export const secretsPath = concealed(filePath)
 
 function absolutePath(expected: string): Value<string> {
   return single(expected, (found) => (isArgument(found) && found.startsWith("/") ? found : undefined))

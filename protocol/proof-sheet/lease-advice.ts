@@ -2,7 +2,13 @@
  * The timings that a site needs for its size (SPEC T21). Commands write them when they enlarge a cluster, and
  * the warning about an existing file names them. They only ever rise.
  */
-import { gateLease, leastPass, timingRules, voteRenewal } from "../configuration/checks/timings.ts"
+import {
+  gateLease,
+  leastPass,
+  leastWatchdogSeconds,
+  timingRules,
+  voteRenewal,
+} from "../configuration/checks/timings.ts"
 import type { ClusterConfig, Timings } from "../configuration/cluster.ts"
 import { timingKeys } from "../configuration/keys.ts"
 import { profiles } from "../configuration/profiles.ts"
@@ -22,11 +28,6 @@ export function raisedKeys(
   return raisable
     .filter((field) => to[field] > from[field])
     .map((field) => ({ key: timingKeys[field].name, from: from[field], to: to[field] }))
-}
-
-/** The shortest `timeout_s` of a watchdog (SPEC WD1). */
-export function leastWatchdogSeconds(lease: number): number {
-  return Math.ceil((3 * lease) / 1_000)
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Runs a command for a user: shows progress, and turns a failure into a message and an exit status. */
 
 import { constants } from "node:os"
+import { withoutSecretsOf } from "../../../protocol/secrets.ts"
 import { showProgress } from "../../host/kernel/waiting/progress.ts"
 import { complain, exitStatus } from "../../host/output.ts"
 import { EditFailure } from "../config/text/edit-failure.ts"
@@ -29,7 +30,8 @@ function exitOnLostOutput(cause: NodeJS.ErrnoException): void {
 export function report(cause: unknown): number {
   if (cause instanceof EditFailure) return complain(exitStatus.failed, cause.message)
   const failure = failureOf(cause)
-  if (failure !== undefined) return complain(failure.status, withAdvice(failure.message))
+  if (failure !== undefined)
+    return complain(failure.status, withoutSecretsOf(process.argv, withAdvice(failure.message)))
   console.error(cause)
   return exitStatus.failed
 }

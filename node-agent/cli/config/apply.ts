@@ -11,7 +11,12 @@ import { dependentsOf } from "../../../protocol/configuration/stop-times.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
-import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
+import {
+  formatConfigErrors,
+  readConfigText,
+  sha256Hex,
+  spellingWarnings,
+} from "../../host/files/toml-file.ts"
 import { exitStatus, failure, print, usageFailure, warn } from "../../host/output.ts"
 import { mirrorOf } from "../../resources/directory/mirror-of.ts"
 import { kinds } from "../../resources/kinds.ts"
@@ -108,6 +113,9 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
     throw usageFailure(
       [...formatConfigErrors(file, read.error), ...partialAdvice(read.error, text)].join("\n"),
     )
+  // With `--ensure`, the text is merged and has other lines than the file.
+  if (change.isByHand && !change.mayBeSame)
+    for (const warning of spellingWarnings(text)) warn(`${file}: ${warning}`)
   const tooLong = tooLongToApply(text)
   if (tooLong !== undefined) throw failure(tooLong)
   const active = await fetchConfiguration(runtimeDirectory)

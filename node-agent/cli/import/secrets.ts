@@ -1,9 +1,7 @@
 /** Recognises the parameters of a resource that may hold a password. */
+import { secretWord } from "../../../protocol/secrets.ts"
 import { secretUrl } from "./draft.ts"
 import { wordsOf } from "./values.ts"
-
-const secretWord =
-  /pass(?!ive|through)|pwd|secret|token|credential|community|bearer|authorization|(?:^|[^a-z])(?:pw|pin|psk|kg)(?![a-z])|keys?(?![a-z])/i
 
 /** Errs towards yes, because a parameter that is left out is named, and a password that is copied is not. */
 export function looksSecret(name: string, value: string): boolean {

@@ -121,7 +121,7 @@ async function untilWitness(ask: () => Promise<string>, same?: string): Promise<
     const invitation = parseInvitation(text)
     if (invitation.kind === "ok" || URL.canParse(text) || text === "none" || text === same) return text
     print(
-      text.startsWith("qbw") ? invitation.error : "an invitation begins with qbw1., and a URL with https://",
+      text.includes("qbw") ? invitation.error : "an invitation begins with qbw1., and a URL with https://",
     )
   }
 }

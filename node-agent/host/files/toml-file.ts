@@ -9,7 +9,12 @@
 import { createHash } from "node:crypto"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { parseConfig } from "../../../protocol/configuration/read.ts"
-import { type LocatedError, readToml, withPlaces } from "../../../protocol/configuration/toml/toml.ts"
+import {
+  type LocatedError,
+  numberWarnings,
+  readToml,
+  withPlaces,
+} from "../../../protocol/configuration/toml/toml.ts"
 import { codeOf, err, type Result, reasonOf } from "../../../protocol/result.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { readBounded } from "./bounded.ts"
@@ -67,6 +72,12 @@ export function readEditedText(text: string, effect = "nothing has changed"): Re
 export function plainOfText(text: string): unknown {
   const toml = readToml(text)
   return toml.kind === "ok" ? toml.value.plain : undefined
+}
+
+/** Warnings about the way in which a valid configuration is written. */
+export function spellingWarnings(text: string): readonly string[] {
+  const toml = readToml(text)
+  return toml.kind === "ok" ? numberWarnings(toml.value.places) : []
 }
 
 /** Formats errors as compilers do: `cluster.toml:12:1: timings.lease_ms: found ...`. */

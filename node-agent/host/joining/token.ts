@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto"
 import * as v from "valibot"
+import { pastedWord } from "../../../protocol/pasted.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 
 export interface Invitation {
@@ -29,7 +30,7 @@ export function writeToken({ cluster, host, port, expires, secret }: Invitation)
 
 /** The error never contains the token. */
 export function readToken(text: string): Result<Invitation, string> {
-  const token = text.trim()
+  const token = pastedWord(text)
   if (!token.startsWith(prefix))
     return err(`a token starts with ${prefix}; copy the whole command that the other node printed`)
   const body = checkedBody(token.slice(prefix.length))

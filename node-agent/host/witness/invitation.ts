@@ -8,6 +8,7 @@
 import { createHash } from "node:crypto"
 import * as v from "valibot"
 import { witnessUrl } from "../../../protocol/configuration/values.ts"
+import { pastedWord } from "../../../protocol/pasted.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { nameSchema } from "../../../protocol/witness/schemas.ts"
 import { type ApiCall, askWitness, refusalOf, type WitnessAccess, type WitnessAnswer } from "./api.ts"
@@ -41,9 +42,9 @@ export function formatInvitation({ url, publicKey, credential, cluster = "" }: I
   return prefix + Buffer.concat([content, checksumOf(content)]).toString("base64url")
 }
 
-/** Ignores white space, which terminals and mail programs insert. Errors never quote the text. */
+/** Errors never quote the text. */
 export function parseInvitation(text: string): Result<Invitation, string> {
-  const word = text.replace(/\s/g, "")
+  const word = pastedWord(text)
   if (!word.startsWith(prefix))
     return err(
       /^qbw\d+\./.test(word)

@@ -11,6 +11,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
 import { parseJsonAs } from "../../../protocol/json.ts"
+import { pastedWord } from "../../../protocol/pasted.ts"
 import { caught, err, ok, type Result, unlessMissing } from "../../../protocol/result.ts"
 import { nameSchema, wholeSchema, witnessIdSchema } from "../../../protocol/witness/schemas.ts"
 import { type NodeKey, readSecret } from "../../host/files/key.ts"
@@ -115,11 +116,12 @@ export function writeToken(enrolment: Enrolment): string {
 
 /** The error never contains the token. */
 export function readToken(text: string): Result<Enrolment, string> {
-  if (!text.startsWith(prefix))
+  const token = pastedWord(text)
+  if (!token.startsWith(prefix))
     return err(
       `a token begins with ${prefix}; copy the whole command that \`quorumbeat qnetd register\` printed`,
     )
-  const enrolment = parseJsonAs(enrolmentSchema, checkedBody(text.slice(prefix.length))?.toString("utf8"))
+  const enrolment = parseJsonAs(enrolmentSchema, checkedBody(token.slice(prefix.length))?.toString("utf8"))
   return enrolment === undefined ? err("the token is incomplete or corrupted; copy it again") : ok(enrolment)
 }
 

@@ -95,13 +95,13 @@ export const command = describeKind({
     checkPointerKeys(table, pointer)
     for (const key of notify === true ? ["monitor"] : ["fault", "shutdown"])
       if (has(table, key))
-        refuse(table, key, `found ${notify ? "with" : "without"} notify = true, expected none [S43]`)
+        refuse(table, key, `found ${notify ? "with" : "without"} notify = true; remove this key [S43]`)
     if (pointer === false && !has(table, "stop"))
       refuse(table, "stop", `missing, expected ${commandLine.expected}`)
     if ((pointer === true || has(table, "replica")) && !has(table, "monitor"))
       refuse(table, "monitor", `missing, expected ${commandLine.expected}`)
     if (pointer === true && has(table, "stop"))
-      refuse(table, "stop", "found in a pointer, expected none, because a pointer is never stopped [PT1]")
+      refuse(table, "stop", "remove this key, because a pointer is never stopped [PT1]")
   },
   warnings({ name, environment }) {
     const names = agentVariables.filter((variable) => variable in environment).join(", ")

@@ -17,10 +17,10 @@ import {
 } from "../../../protocol/configuration/schema.ts"
 import {
   address,
-  filePath,
   integer,
   pattern,
   plainName,
+  secretsPath,
   witnessUrl,
 } from "../../../protocol/configuration/values.ts"
 import { millis } from "../../../protocol/units.ts"
@@ -95,7 +95,7 @@ export const dns = describeKind({
     ),
     secretsFile: required(
       "secrets_file",
-      filePath,
+      secretsPath,
       "File on each node, readable only by its owner, with the output of `tsig-keygen` or Cloudflare's API token.",
     ),
     ttl: withDerivedDefault(

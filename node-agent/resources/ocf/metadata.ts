@@ -101,7 +101,7 @@ export function doubtsOf({ agent, parameters }: OcfResource, metadata: OcfMetada
   )
   const malformed = Object.entries(parameters).flatMap(([name, value]) => {
     const expected = expectedForm(metadata.parameters.get(name)?.type ?? "", value)
-    return expected === undefined ? [] : [`${agent}: parameter ${name} is "${value}", expected ${expected}`]
+    return expected === undefined ? [] : [`${agent}: parameter ${name} must be ${expected}`]
   })
   return [...surplus, ...missing, ...malformed]
 }

@@ -15,6 +15,7 @@ import {
   withDefault,
 } from "../../../protocol/configuration/schema.ts"
 import { argument, directoryPath, integer, pattern } from "../../../protocol/configuration/values.ts"
+import { secretWord } from "../../../protocol/secrets.ts"
 import { millis } from "../../../protocol/units.ts"
 
 export type PostgresqlResource = ConfigOf<typeof postgresql>
@@ -47,13 +48,32 @@ function flattened(found: unknown, path: readonly string[] = []): readonly (read
   return members.flatMap(([name, member]) => flattened(member, [...path, name]))
 }
 
+/**
+ * The string to suggest for a number or boolean, unless it may be a secret. These are not converted, because
+ * released agents could not read the file, and TOML changes some numbers: `1.10` becomes 1.1.
+ */
+function quotedForm(name: string, value: unknown): string | undefined {
+  if (typeof value === "boolean") return value ? "on" : "off"
+  const isExact = typeof value === "number" && Math.abs(value) <= Number.MAX_SAFE_INTEGER
+  return isExact && !secretWord.test(name) ? String(value) : undefined
+}
+
 const settingsTable: typeof flatSettings = {
   ...flatSettings,
   read(found, at) {
     const all = flattened(found)
     const twice = all.find(([name], index) => all.findIndex(([other]) => other === name) < index)
     if (twice !== undefined) at.errors.push({ path: at.path, message: `${twice[0]} is set twice` })
-    return flatSettings.read(isTable(found) ? Object.fromEntries(all) : found, at)
+    const texts = all.map(([name, value]) => {
+      const text = quotedForm(name, value)
+      if (text !== undefined)
+        at.errors.push({
+          path: [...at.path, ...name.split(".")],
+          message: `the value needs quotes; write ${name} = "${text}"`,
+        })
+      return [name, text ?? value]
+    })
+    return flatSettings.read(isTable(found) ? Object.fromEntries(texts) : found, at)
   },
   addition: (found) =>
     flattened(found).some(([name]) => name.includes("."))
@@ -174,5 +194,7 @@ export function settingProblem(name: string, value: string): string | undefined 
     return "archive_mode cannot be always: standbys must not archive WAL"
   if (required === undefined || required.allowed.includes(value)) return undefined
   const expected = required.allowed.map((each) => `"${each}"`).join(" or ")
-  return `${name} is "${value}", expected ${expected}, because otherwise ${required.reason}`
+  // A command may contain a password.
+  const found = key === "restore_command" ? "set" : `"${value}"`
+  return `${name} is ${found}, expected ${expected}, because otherwise ${required.reason}`
 }

@@ -281,7 +281,7 @@ function wanRefusals(from: ClusterConfig, to: ClusterConfig): readonly string[] 
     ticketVoters(from, name).some(({ kind }) => kind === "witness")
   if (from.witness !== undefined && from.tickets.every(isKept)) return []
   return [
-    "addresses between sites may change while agents run only if the witness has a vote for each ticket: stop all agents, or remove each node and add it with another id [LC13]",
+    "addresses between sites may change while agents run only if the witness has a vote for each ticket: stop all agents to change them, or remove each node and add it again with another id [LC13]",
   ]
 }
 

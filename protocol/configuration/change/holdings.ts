@@ -28,7 +28,7 @@ export interface Transfer {
 export function transferRefusals(from: ClusterConfig, to: ClusterConfig, kinds: Kinds): readonly string[] {
   return unsafeTransfers(from, to, kinds).map(
     ({ giver, taker }) =>
-      `resource ${giver.resource} of ${giver.service} may still be active when ${taker.service} starts with it: first apply a version in which neither has it, and then this one [LC27]`,
+      `resource ${giver.resource} of ${giver.service} may still be active when ${taker.service} starts with it: first apply a version in which neither service has the resource, and then this file [LC27]`,
   )
 }
 

@@ -48,7 +48,7 @@ export function ticketRefusals(
 ): readonly string[] {
   return ticketsWithOtherSites(from, to, destroyed).map(
     (ticket) =>
-      `the sites of ticket ${ticket} change: first apply a version without the ticket and its services, and then this one [LC18]`,
+      `the sites of ticket ${ticket} change: first apply a version without the ticket and its services, and then this file [LC18]`,
   )
 }
 

@@ -5,21 +5,18 @@
 
 import { bounds } from "../bounds.ts"
 import { describe } from "../errors.ts"
-import { type Draft, type NodeDraft, type ServiceDraft, timingKeys } from "../keys.ts"
+import type { Draft, NodeDraft, ServiceDraft } from "../keys.ts"
 import { endsWithGate, type Kinds, kindNamedBy, kindsWhere } from "../kind.ts"
 import { keysFor } from "../lookup.ts"
-import { fastProfile, predefinedTimings } from "../profiles.ts"
 import { has, type Keys, refuse } from "../schema.ts"
 import { serviceKeys } from "../services.ts"
-import { leaseTooShort, spareTimings } from "../spare-links.ts"
 import { checkMinorResources, checkNeededWhole } from "./minor-resources.ts"
 import { checkPointers } from "./pointers.ts"
 import { checkPortUses } from "./port-uses.ts"
 import { checkAddresses } from "./reachability.ts"
 import { checkReferences, checkUnique, namesOf, nodesOfTicket } from "./references.ts"
 import { checkIdentities, checkScopes } from "./scopes.ts"
-import { sparesOf } from "./spare-checks.ts"
-import { brokenTimingRules, passTooShort, timingsFrom } from "./timings.ts"
+import { checkTimings } from "./timing-refusals.ts"
 
 type SiteDraft = Draft["sites"][number]
 
@@ -47,7 +44,7 @@ export function checkDraft(draft: Draft, kinds: Kinds): void {
   }
   for (const check of draft.checks) checkHealthCheck(check, draft.checks)
   checkLinkThresholds(draft)
-  checkTimings(draft)
+  checkTimings(draft, kinds)
 }
 
 function checkSites(draft: Draft): void {
@@ -58,8 +55,8 @@ function checkSites(draft: Draft): void {
   for (const site of draft.sites.filter((each) => each.name !== undefined)) {
     const nodes = draft.nodes.filter((node) => node.site === site.name)
     if ((nodes.length < 1 && allPlaced) || nodes.length > bounds.nodesPerSite) {
-      const expected = `expected 1 to ${bounds.nodesPerSite} [[node]] tables with this site`
-      refuse(site.table, "name", `found ${nodes.length}, ${expected}`)
+      const expected = `expected 1 to ${bounds.nodesPerSite}`
+      refuse(site.table, "name", `found ${nodes.length} nodes at this site, ${expected}`)
     }
     checkVotes(draft, site, nodes)
   }
@@ -74,7 +71,7 @@ function checkVotes(draft: Draft, site: SiteDraft, nodes: readonly NodeDraft[]):
     refuse(
       site.table,
       "policy",
-      'found "last-man-standing" without a [witness] table, expected "split", because no witness can vouch for the last node [V8]',
+      'found "last-man-standing" without a [witness] table, expected "split", because the last node needs the vote of a witness [V8]',
     )
   }
   if (site.tieBreaker === undefined) return
@@ -132,7 +129,7 @@ function checkProof({ table, proof, resources }: ServiceDraft, kinds: Kinds): vo
     refuse(
       table,
       "proof",
-      `found "gate" without a resource of kind ${gated}, expected one, because the gate only blocks virtual IPs and ports`,
+      `found "gate" without a resource of kind ${gated}, but the gate only blocks virtual IPs and ports; add such a resource, or choose another proof`,
     )
   }
 }
@@ -163,8 +160,12 @@ function checkRestarts({ clone, migrationThreshold, resources }: ServiceDraft): 
   if (clone === true || migrationThreshold === undefined) return
   for (const { table, restartLimit } of resources) {
     if (restartLimit === undefined || restartLimit < migrationThreshold) continue
-    const figures = `${restartLimit} < ${migrationThreshold} is false`
-    refuse(table, "restart_limit", `restart_limit < migration_threshold: ${figures} [C14]`)
+    const problem = `restart_limit must be below the service's migration_threshold of ${migrationThreshold}`
+    refuse(
+      table,
+      "restart_limit",
+      `${problem}. Set restart_limit = ${migrationThreshold - 1}, or raise migration_threshold [C14]`,
+    )
   }
 }
 
@@ -173,9 +174,9 @@ function checkReplicas({ table, clone, replicas, resources }: ServiceDraft, kind
   const [first, ...others] = resources
   const ownKeys = new Set(Object.values(kinds).flatMap((kind) => kind.replicas?.ownKeys ?? []))
   for (const each of replicas === true ? others : resources) {
-    const expected = "expected only in the first resource with replicas = true"
+    const expected = "expected only in the first resource of a service with replicas = true"
     for (const key of ownKeys)
-      if (has(each.table, key)) refuse(each.table, key, `found here, ${expected} [C16]`)
+      if (has(each.table, key)) refuse(each.table, key, `found in this resource, ${expected} [C16]`)
     if (kindNamedBy(each, kinds)?.replicas?.isRequired)
       refuse(each.table, "kind", `found "${each.kind}", ${expected} [C16]`)
   }
@@ -183,7 +184,8 @@ function checkReplicas({ table, clone, replicas, resources }: ServiceDraft, kind
     // In a clone, these keys have an error of their own.
     if (clone === true) return
     for (const key of ["synchronous", "patience_ms", "max_lag_ms", "alone", "other_sites"])
-      if (has(table, key)) refuse(table, key, "found here, expected only with replicas = true [C16]")
+      if (has(table, key))
+        refuse(table, key, "found in a service without replicas, expected only with replicas = true [C16]")
     return
   }
   if (first?.kind === undefined) return
@@ -212,7 +214,12 @@ function checkAlone(draft: Draft, { table, replicas, alone, ...service }: Servic
   for (const site of new Set(able.map((node) => node.site))) {
     const { length: count } = able.filter((node) => node.site === site || service.otherSites === "in-sync")
     const found = `found "wait" with ${count} node${count === 1 ? "" : "s"} at site ${site}`
-    if (count <= needed) refuse(table, "alone", `${found}, expected more than ${needed} [C16]`)
+    if (count <= needed)
+      refuse(
+        table,
+        "alone",
+        `${found}, expected at least ${needed + 1} nodes, because writes would wait forever; add a node, or set alone = "go-on" [C16]`,
+      )
   }
 }
 
@@ -233,10 +240,15 @@ function checkClone({ table, clone, resources }: ServiceDraft, kinds: Kinds): vo
   const keys = serviceKeys(kinds)
   for (const { name, inClones } of Object.values<Keys[string]>(keys))
     if (!inClones && has(table, name))
-      refuse(table, name, "found with clone = true, which is for services that run on all their nodes [C19]")
+      refuse(
+        table,
+        name,
+        "this key does not apply to a clone, which runs on all its nodes at once; remove the key, or clone = true [C19]",
+      )
   for (const resource of resources) {
     if (kindNamedBy(resource, kinds)?.mayBeCloned === false) {
-      const expected = "expected another service for it, with the key only_with"
+      const expected =
+        "but this kind must run on one node at a time; move the resource to a separate service, and name the clone in only_with of that service"
       refuse(resource.table, "kind", `found "${resource.kind}" in a clone, ${expected} [C19]`)
     }
     const own = keysFor(keys.resources.value.tables?.groups ?? [], resource)
@@ -287,13 +299,14 @@ function checkHealthCheck(
   for (const name of stoppedBy ?? [])
     if (!all.some((other) => other.name === name && other.hasStandIn))
       refuse(table, "stopped_by", `found ${name}, expected the name of a check with keepalived = true`)
-  if (second !== undefined) refuse(table, second, `found ${first} too, expected only one of them`)
+  if (second !== undefined)
+    refuse(table, second, `found together with ${first}, expected only one of the two`)
   const companions = { full_percent: "disk", max_age_s: "file", file: "max_age_s", keepalived: "run" }
   for (const [key, needed] of Object.entries(companions))
     if (has(table, key) && !has(table, needed))
-      refuse(table, key, `found it without ${needed}, expected both`)
+      refuse(table, key, `found without ${needed}; add ${needed}, or remove ${key}`)
   if (has(table, "nodes") && isWatched === false)
-    refuse(table, "nodes", "found it without watch = true, expected both")
+    refuse(table, "nodes", "found without watch = true; add watch = true, or remove nodes")
 }
 
 function checkLinkThresholds({ links }: Draft): void {
@@ -302,58 +315,6 @@ function checkLinkThresholds({ links }: Draft): void {
   refuse(
     links.table,
     has(links.table, "jitter_critical_ms") ? "jitter_critical_ms" : "jitter_ms",
-    `found jitter_ms = ${links.jitter} and jitter_critical_ms = ${links.jitterCritical}, expected jitter_critical_ms not below jitter_ms [C11]`,
+    `jitter_critical_ms must not be below jitter_ms. Set jitter_critical_ms = ${links.jitter} or more [C11]`,
   )
-}
-
-/**
- * An error is reported at the first key of its rule that the file sets, or at `[timings]` if the profile
- * alone breaks the rule.
- */
-function checkTimings(draft: Draft): void {
-  if (draft.profile === undefined) return
-  const timings = timingsFrom(predefinedTimings(draft.profile, draft.wanProfile), draft.timings)
-  const read: Readonly<Record<string, unknown>> = draft.timings ?? {}
-  const written = Object.entries(timingKeys).filter(
-    ([, { name }]) => draft.timings !== undefined && has(draft.timings.table, name),
-  )
-  const wrong = written.filter(([field]) => read[field] === undefined).map(([, { name }]) => name)
-  const names = written.map(([, { name }]) => name)
-  const refuseFor = (keys: readonly string[], message: string) => {
-    if (keys.some((key) => wrong.includes(key))) return
-    const blamed = keys.find((key) => names.includes(key))
-    if (blamed === undefined && draft.wanProfile === "metro" && keys.includes("mandate_ttl_ms"))
-      return refuse(draft.table, ["wan_profile"], `the ring's timings are too slow for it: ${message}`)
-    refuse(draft.table, ["timings", ...(blamed === undefined ? [] : [blamed])], message)
-  }
-  const tooShort = passTooShort(timings, largestSite(draft))
-  if (draft.profile === "fast" && largestSite(draft) > fastProfile.nodes)
-    refuse(
-      draft.table,
-      "profile",
-      `found ${largestSite(draft)} nodes at a site, expected at most ${fastProfile.nodes} with the profile fast; use the profile energy [T20]`,
-    )
-  else if (tooShort !== undefined) refuseFor(["pass_ms"], tooShort)
-  for (const { rule, message } of brokenTimingRules(timings)) refuseFor(rule.keys, message)
-  for (const { name } of draft.sites) {
-    const nodes = draft.nodes.filter(({ site }) => site === name).map((node) => ({ spares: sparesOf(node) }))
-    const overSpares = spareTimings(timings, nodes)
-    const problem = overSpares && leaseTooShort(timings, overSpares)
-    if (problem !== undefined) refuseFor(["lease_ms"], problem)
-  }
-  if (wrong.includes("lease_ms")) return
-  for (const { watchdog } of draft.nodes) {
-    if (watchdog?.timeout === undefined || watchdog.timeout >= 3 * timings.lease) continue
-    const figures = `${watchdog.timeout} >= 3 * ${timings.lease} is false`
-    refuse(watchdog.table, "timeout_s", `timeout_s * 1000 >= 3 * lease_ms: ${figures} [WD1]`)
-  }
-}
-
-/**
- * The number of nodes in the largest ring, because one ring is one site. Too many nodes have an error of
- * their own.
- */
-function largestSite({ sites, nodes }: Draft): number {
-  const sizes = sites.map(({ name }) => nodes.filter((node) => node.site === name).length)
-  return Math.min(bounds.nodesPerSite, Math.max(0, ...sizes))
 }

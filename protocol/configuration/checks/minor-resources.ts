@@ -16,12 +16,16 @@ export function checkMinorResources({ clone, resources }: ServiceDraft, kinds: K
     const minor = earlier.filter(isMinor).map(({ name }) => name)
     if (importance === "required") {
       if (has(table, "needs"))
-        refuse(table, "needs", 'found here, expected only with importance = "preferred" or "optional" [MR1]')
+        refuse(
+          table,
+          "needs",
+          'found in a required resource, expected only with importance = "preferred" or "optional" [MR1]',
+        )
       if (minor.length > 0 && !isPointer(resource, kinds))
         refuse(
           table,
           "name",
-          `found a required resource after ${minor[0]}, expected all required ones first [MR1]`,
+          `found a required resource after ${minor[0]}, which is preferred or optional, expected all required ones first [MR1]`,
         )
     } else if (importance !== undefined) {
       const why = earlier.length === 0 ? "the first resource of a service" : whyRequired(resource, kinds)

@@ -15,7 +15,11 @@ export function checkPointers({ table, clone, resources }: Draft["services"][num
   // In a clone, a pointer has an error of its own.
   if (pointers.length === 0 || clone === true) return
   if (pointers.length === resources.length)
-    refuse(table, "resource", "found only pointers, expected a resource for clients to reach as well [PT1]")
+    refuse(
+      table,
+      "resource",
+      "found only pointers, expected also the resource to which they send clients [PT1]",
+    )
   const lastOrdinary = resources.findLastIndex((each) => !pointers.includes(each))
   for (const pointer of pointers) {
     if (resources.indexOf(pointer) < lastOrdinary)
@@ -25,7 +29,6 @@ export function checkPointers({ table, clone, resources }: Draft["services"][num
         "found a pointer before another resource, expected pointers last, because they are set once the service is running [PT1]",
       )
     for (const [key, why] of Object.entries(foreignKeys))
-      if (has(pointer.table, key))
-        refuse(pointer.table, key, `found in a pointer, expected none, because ${why} [PT1]`)
+      if (has(pointer.table, key)) refuse(pointer.table, key, `remove this key, because ${why} [PT1]`)
   }
 }

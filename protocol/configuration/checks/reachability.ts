@@ -26,7 +26,7 @@ export function checkAddresses(draft: Draft): void {
     // Within a site every socket has its own address. Two sites may have the same private networks.
     refuseRepeatedAddresses(
       nodes.flatMap(sockets).filter(({ address }) => !isWildcard(address)),
-      "no other socket of the site",
+      "no other link or WAN address of the site",
     )
   }
   const wans = draft.nodes.flatMap((node) => placed(node.table, ["wan"], node.wan))
@@ -46,7 +46,7 @@ function checkLinks(nodes: readonly NodeDraft[]): void {
     refuse(
       node.table,
       "links",
-      `found ${found}, expected ${expected} like ${dotted([...first.table.path, "links"])}, because all nodes of a site have the same networks`,
+      `found ${found} network ${found === 1 ? "address" : "addresses"}, expected ${expected} like ${dotted([...first.table.path, "links"])}, because all nodes of a site have the same networks`,
     )
   }
   for (let index = 0; index < expected; index += 1) {

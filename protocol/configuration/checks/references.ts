@@ -103,7 +103,11 @@ function checkChecks({ table, prefer, require }: Draft["services"][number], chec
   }
   prefer?.forEach((name, index) => {
     if (name !== undefined && require?.includes(name))
-      refuse(table, ["prefer", index], `found ${describe(name)} in require too, expected it in only one`)
+      refuse(
+        table,
+        ["prefer", index],
+        `found ${describe(name)} in require too, expected it in only one of prefer and require`,
+      )
   })
 }
 

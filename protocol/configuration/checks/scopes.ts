@@ -25,11 +25,12 @@ export function checkScopes(draft: Draft, service: ServiceDraft, kinds: Kinds): 
   const nodes = nodesOfService(draft, service)
   const without = (wanted: readonly ResourceDraft[]) =>
     namesOf(nodes.filter((node) => !wanted.some((each) => appliesTo(each, node))))
-  const advice = "add one for them, widen sites or nodes of one, or leave them out of nodes of the service"
+  const advice =
+    "add a resource for these nodes, include them in `sites` or `nodes` of a resource, or remove them from the service's `nodes`"
   const empty = without(resources.filter((each) => !isPointer(each, kinds)))
   if (empty.length > 0) {
     const expected = "expected one on each node of the service"
-    refuse(table, "resource", `found none for ${empty.join(", ")}, ${expected}: ${advice} [C23]`)
+    refuse(table, "resource", `found no resource for ${empty.join(", ")}, ${expected}: ${advice} [C23]`)
     return
   }
   // A resource whose kind could not be read may have been the address.
@@ -40,7 +41,7 @@ export function checkScopes(draft: Draft, service: ServiceDraft, kinds: Kinds): 
   refuse(
     table,
     has(table, "proof") ? "proof" : "resource",
-    `found no gated resource for ${ungated.join(", ")}, expected one on each node with proof = "gate", because nothing else stops the service there: ${advice} [C23]`,
+    `found no virtual IP, port or database for ${ungated.join(", ")}, expected one on each node with proof = "gate", because nothing else stops the service there: ${advice} [C23]`,
   )
 }
 

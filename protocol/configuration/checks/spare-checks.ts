@@ -42,7 +42,11 @@ function checkOrder(node: NodeDraft): void {
   const spares = placedSpares(node)
   const early = spares.find(({ index }) => index < networks)
   if (networks === 0 && spares.length > 0)
-    refuse(node.table, "links", "found no network, expected at least one, because nodes are set up over it")
+    refuse(
+      node.table,
+      "links",
+      "found no network, expected at least one, because a node cannot join over a serial line or a disk",
+    )
   else if (early !== undefined)
     refuse(
       node.table,

@@ -9,14 +9,21 @@ export function adviceOn(text: string, line: number, column: number): string | u
   const at = [...written.slice(column - 1)][0] ?? ""
   if (quotes.test(at)) return `found the typographic quote ${at}, expected a straight one: "`
   if (spaces.test(at)) return `found the special space ${codePoint(at)}, expected an ordinary one`
-  const [, table] = /^\s*\[([^[\]]+)\]\s*(?:#.*)?$/.exec(written) ?? []
+  const [, table] = /^\s*\[([\w. -]+)\]\s*(?:#.*)?$/.exec(written) ?? []
   const before = text.split("\n", line - 1).map((each) => each.trim())
   if (table !== undefined && before.some((each) => each.startsWith(`[${table}]`)))
     return `found [${table}] a second time, expected [[${table}]] where several are possible`
   if (at === ":" && /^\s*[\w-]+\s*$/.test(written.slice(0, column - 1)))
     return "found a colon, expected = between key and value"
+  const value = written.slice(written.lastIndexOf("=", column - 1) + 1).trimStart()
+  const [, word] = /^(true|false)\s*(?:[,}#]|$)/i.exec(value) ?? []
+  if (word !== undefined && word !== word.toLowerCase())
+    return `found ${word}, expected ${word.toLowerCase()} in lower case`
+  if (/^\d{1,3}([.,'\u2019 ]\d{3}){1,2}\s*(?:[}#]|$)/.test(value) && column > written.indexOf("="))
+    return "found a number with thousands separators, expected only digits"
   const isAfterEquals = /=\s*$/.test(written.slice(0, column - 1))
-  if (isAfterEquals && /^[\p{L}/.]/u.test(at)) return "found text without quotes, expected a quoted string"
+  if (isAfterEquals && /^[\p{L}/.]/u.test(at))
+    return "found text without quotes, expected true, false, a number, or text in quotes"
   return undefined
 }
 
@@ -37,7 +44,10 @@ const reasons: readonly (readonly [RegExp, string])[] = [
   [/^Must be a newline/, "expected the end of the line; put a value with spaces in quotes"],
   [/^Expected equal/, "expected = after the key"],
   [/^Unspecified values|^The key, equals/, "expected a value after =, on the same line"],
-  [/^Expected comma/, "expected a comma between the entries"],
+  [
+    /^Expected comma/,
+    "expected a comma between the entries; put a value with a unit, such as 8GB, in quotes",
+  ],
   [/^Defining a key/, "this key is set twice; remove one, or start a new table before it"],
   [/^Control characters|within comments$/, "found a control character; remove it"],
   [/^No newlines|^Trailing comma/, "an inline table must be on one line, without a comma before }"],

@@ -20,6 +20,8 @@ export interface Place {
  */
 export interface Places extends Place {
   readonly below: Map<string | number, Places>
+  /** The text of a number such as `300.000`, whose dot was probably meant to separate thousands. */
+  dottedNumber?: string
 }
 
 export interface TomlText {
@@ -50,21 +52,34 @@ export function readToml(
       const line = 1 + lengths.indexOf(lengths.reduce((a, b) => Math.max(a, b)))
       return err({ line, column: 1, message: "not readable as TOML: a key or value is far too long" })
     }
-    // Any other exception of the parser is also caused by the input.
-    const reason = cause instanceof Error ? cause.message : "unknown reason"
-    return err({ line: 1, column: 1, message: `not readable as TOML: ${reason}` })
+    // Any other exception of the parser is also caused by the input, and its message may quote a secret.
+    return err({ line: 1, column: 1, message: "not readable as TOML" })
   }
 }
 
 /** The place of a path, or of the nearest table around it. */
 export function placeOf(path: ConfigPath, places: Places): Place {
+  const { line, column } = placesAt(path, places)
+  return { line, column }
+}
+
+function placesAt(path: ConfigPath, places: Places): Places {
   let at = places
   for (const key of path) {
     const below = at.below.get(key)
     if (below === undefined) break
     at = below
   }
-  return { line: at.line, column: at.column }
+  return at
+}
+
+/** Warns of each `dottedNumber`. Only for a valid configuration, in which no secret is a number. */
+export function numberWarnings(places: Places, path: ConfigPath = []): readonly string[] {
+  const { line, dottedNumber: text, below } = places
+  if (text === undefined) return [...below].flatMap(([key, inner]) => numberWarnings(inner, [...path, key]))
+  return [
+    `line ${line}: ${dotted(path)} = ${text} is read as ${Number(text)}, because the dot is a decimal point. Write ${text.replace(".", "")} or ${Number(text)}, whichever you mean`,
+  ]
 }
 
 type PlainTable = Record<string, unknown>
@@ -103,6 +118,7 @@ function plainValue(node: AST.TOMLContentNode, places: Places): unknown {
     for (const keyValue of node.body) fillKeyValue(table, keyValue, places)
     return table
   }
+  if (node.kind === "float" && /^\+?[1-9]\d*\.\d{3}$/.test(node.number)) places.dottedNumber = node.number
   return node.value
 }
 
@@ -173,7 +189,10 @@ export function withPlaces(problems: readonly ConfigError[], places: Places): re
   const found = problems.map(({ path, message }) => ({
     ...placeOf(path, places),
     key: dotted(path),
-    message,
+    message:
+      placesAt(path, places).dottedNumber === undefined
+        ? message
+        : `the dot is read as a decimal point: ${message}`,
   }))
   return found.sort((a, b) => a.line - b.line || a.column - b.column)
 }

@@ -174,7 +174,7 @@ test("[LC8] a site that never had the ticket does not start the service under an
   world.command(south, { kind: "service-stop", service: serviceName("ledger") })
   world.run(2_000)
   const renamed = { ...billing, ticket: "other" }
-  expect(apply(world, south, two(2, renamed))).toContain("a version in which neither has it")
+  expect(apply(world, south, two(2, renamed))).toContain("a version in which neither service has")
   expect(apply(world, south, two(2, { ...renamed, resource: otherProgram }))).toContain("starts in its place")
   expect(apply(world, south, two(2))).toContain("version 2 is active")
 })

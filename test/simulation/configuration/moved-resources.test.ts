@@ -66,7 +66,7 @@ test("[LC27] one version does not pass an address to another service", async () 
     isolateSouth(world)
     return [changed(world, file(2, web(address(2)), mail(address(1)))), ...world.violations]
   }
-  expect(run()).toEqual([expect.stringContaining("first apply a version in which neither has it")])
+  expect(run()).toEqual([expect.stringContaining("first apply a version in which neither service has")])
   const find = "...transferRefusals(from, to, kinds),"
   const broken = await without({ file: "protocol/configuration/change/change.ts", find, replace: "" })
   expect(run(broken).join()).toContain("10.9.0.1 is held by mail")

@@ -62,7 +62,7 @@ describe("a new kind of resource", () => {
     [
       "a clone",
       withService([lock()], { clone: true }),
-      'found "lock-file" in a clone, expected another service for it, with the key only_with [C19]',
+      'found "lock-file" in a clone, but this kind must run on one node at a time; move the resource to a separate service, and name the clone in only_with of that service [C19]',
     ],
     [
       "replicas",

@@ -43,7 +43,7 @@ describe("[PT1] pointers in the file", () => {
   it.each<[string, readonly Plain[], Plain, string]>([
     ["before a resource", [route, address], {}, "expected pointers last"],
     ["alone", [route], {}, "found only pointers"],
-    ["alone on a node", [{ ...address, nodes: ["n1"] }, route], {}, "found none for n2, n3"],
+    ["alone on a node", [{ ...address, nodes: ["n1"] }, route], {}, "found no resource for n2, n3"],
     ["with a stop", [address, { ...route, stop: ["/opt/route"] }], {}, "never stopped"],
     ["with a stop timeout", [address, { ...record, stop_timeout_ms: 1_000 }], {}, "never stopped"],
     ["with monitor_failures", [address, { ...route, monitor_failures: 2 }], {}, "after each failed check"],

@@ -15,6 +15,7 @@ import { fenceProblemsHere } from "../../../control/fence/installed.ts"
 import { checkService, type MachineFinding } from "../../../control/preflight/check.ts"
 import { checksOn } from "../../../core/service/checks/runs.ts"
 import { tooLongToApply } from "../../../host/files/configuration-document.ts"
+import { spellingWarnings } from "../../../host/files/toml-file.ts"
 import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
 import { exitStatus, printJson } from "../../../host/output.ts"
 import { kinds } from "../../../resources/kinds.ts"
@@ -68,8 +69,13 @@ must be the same on every node. If the file has errors, the command prints them 
     "0 valid, possibly with warnings; 1 with --resources, something is missing on this machine; 2 invalid.",
   async run({ words: [file], values, isJson }) {
     const config = readConfiguration(file, partialAdvice)
-    const tooLong = tooLongToApply(readInput(file))
-    const warnings = [...warningsOf(config), ...(tooLong === undefined ? [] : [tooLong])]
+    const text = readInput(file)
+    const tooLong = tooLongToApply(text)
+    const warnings = [
+      ...spellingWarnings(text),
+      ...warningsOf(config),
+      ...(tooLong === undefined ? [] : [tooLong]),
+    ]
     const machine = values.resources
       ? await waitingFor("the check of the resources", () => findingsHere(config, values.node))
       : undefined

@@ -11,7 +11,11 @@ import {
 } from "../../../../protocol/configuration/address.ts"
 import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { ConfigPath } from "../../../../protocol/configuration/errors.ts"
-import { defaults, timingsOfNewClusters } from "../../../../protocol/configuration/profiles.ts"
+import {
+  defaults,
+  relaxedMandateTtl,
+  timingsOfNewClusters,
+} from "../../../../protocol/configuration/profiles.ts"
 import {
   type AnyLink,
   formatLink,
@@ -48,7 +52,7 @@ export function newClusterText(cluster: NewCluster): string {
     `cluster = ${inline(name)}\nversion = 1${profile === undefined ? "" : `\nprofile = ${inline(profile)}`}`,
     salt &&
       `# Keeps the witness from testing guessed passwords against the checksum.\nsalt = ${inline(salt)}`,
-    profile === "relaxed" ? timingsTable.replace(/= \d+ +#.*/, "= 6000") : timingsTable,
+    profile === "relaxed" ? timingsTable.replace(/= \d+ +#.*/, `= ${relaxedMandateTtl}`) : timingsTable,
     witness && witnessTable(witness),
     `[[site]]\nname = ${inline(node.site)}`,
     nodeTable(1, node),
@@ -67,7 +71,7 @@ function witnessTable({ url, publicKey }: NonNullable<NewCluster["witness"]>): s
 const { mandate_ttl_ms: mandate, wan_silent_ms: silent, voice_ttl_ms: voice } = timingsOfNewClusters
 
 export const timingsTable = `[timings]                  # recommended; the defaults are kept for older clusters
-mandate_ttl_ms = ${mandate}      # with the relaxed profile: 6000
+mandate_ttl_ms = ${mandate}      # with the relaxed profile: ${relaxedMandateTtl}
 wan_silent_ms = ${silent}
 voice_ttl_ms = ${voice}`
 

@@ -1,5 +1,5 @@
 /** Writes the services that `quorumbeat service add` creates into the text of `cluster.toml`. */
-import { leastWatchdogSeconds } from "../../../../protocol/proof-sheet/lease-advice.ts"
+import { leastWatchdogSeconds } from "../../../../protocol/configuration/checks/timings.ts"
 import { EditFailure } from "./edit-failure.ts"
 import { inline, TomlEditor } from "./toml-editor.ts"
 

@@ -1,12 +1,9 @@
 /** Edits `[timings]` in the text of `cluster.toml`, and says what a longer lease costs (SPEC T21). */
 
 import { isSameData } from "../../../../protocol/canonical.ts"
+import { leastWatchdogSeconds } from "../../../../protocol/configuration/checks/timings.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
-import {
-  grownTimings,
-  leastWatchdogSeconds,
-  raisedKeys,
-} from "../../../../protocol/proof-sheet/lease-advice.ts"
+import { grownTimings, raisedKeys } from "../../../../protocol/proof-sheet/lease-advice.ts"
 import { isLeaseTooShort, largestRing, type RingSize } from "../../../../protocol/proof-sheet/next-ring.ts"
 import { resetSurelyAfter } from "../../../../protocol/watchdog.ts"
 import { readEditedText } from "../../../host/files/toml-file.ts"

@@ -6,7 +6,12 @@
 import { isSameData } from "../../../../protocol/canonical.ts"
 import { type ConfigPath, dotted, isTable } from "../../../../protocol/configuration/errors.ts"
 import { parseConfig } from "../../../../protocol/configuration/read.ts"
-import { type LocatedError, placeOf, readToml } from "../../../../protocol/configuration/toml/toml.ts"
+import {
+  type LocatedError,
+  numberWarnings,
+  placeOf,
+  readToml,
+} from "../../../../protocol/configuration/toml/toml.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import { plainOfText, sha256Hex } from "../../../host/files/toml-file.ts"
 import { kinds } from "../../../resources/kinds.ts"
@@ -43,7 +48,7 @@ export function mergedText(active: string, wanted: string): Result<Merged, reado
   const source = new TomlEditor(wanted)
   let file = new TomlEditor(active)
   const members = membersOf(source, file)
-  const warnings: string[] = []
+  const warnings: string[] = [...numberWarnings(places)]
   for (const { table, own, there } of members) {
     if (there === undefined || !isTable(table)) {
       const advice = `add it with \`quorumbeat ${addedBy[String(own[0])]}\` first`

@@ -1,5 +1,4 @@
 /** Pacemaker's spellings of scores, roles and patterns. Other text gives undefined. */
-import { secretWord } from "../../../../protocol/secrets.ts"
 import { clamp } from "../values.ts"
 
 export const infinity = 1_000_000

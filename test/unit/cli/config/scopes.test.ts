@@ -88,12 +88,12 @@ describe("a file is refused with one error for", () => {
     ["an unknown node", file(other({ nodes: ["n3", "s9"] })), /nodes\.1: found "s9", expected one of n1/],
     ["an empty list", file(other({ sites: [] })), /sites: found 0, expected 1 to/],
     ["both keys", file(other({ sites: ["south"], nodes: ["n3"] })), /nodes: .*together with sites/],
-    ["a node without resources", file(other({ nodes: ["n3"] })), /resource: .*found none for n4,/],
-    ["a clone's node without resources", file([data], { clone: true }), /found none for n3, n4,/],
+    ["a node without resources", file(other({ nodes: ["n3"] })), /resource: .*found no resource for n4,/],
+    ["a clone's node without resources", file([data], { clone: true }), /found no resource for n3, n4,/],
     [
       "a node without a gate",
       file([north, resource("d")], { proof: "gate" }),
-      /proof: .*no gated .* n3, n4,/,
+      /proof: .*no virtual IP, .* n3, n4,/,
     ],
     [
       "one address twice at a site",
@@ -152,7 +152,7 @@ describe("a live change", () => {
   test("[C23] adds a node only together with its gated resource, and the service keeps running", () => {
     const before = file([north, ip("south", "10.2.0.50/24", { nodes: ["n3", "n4"] })])
     const nodes = { node: [...(before.node as Plain[]), siteNode(5, "south")] }
-    expect(errors({ ...before, ...nodes })).toEqual([expect.stringContaining("found none for n5")])
+    expect(errors({ ...before, ...nodes })).toEqual([expect.stringContaining("found no resource for n5")])
     const after = file([north, ip("south", "10.2.0.50/24", { nodes: ["n3", "n4", "n5"] })])
     expect(change(before, { ...after, ...nodes })).toMatchObject({ replacedServices: [], refusals: [] })
   })

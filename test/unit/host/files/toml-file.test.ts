@@ -65,7 +65,7 @@ describe("places", () => {
     [
       'profile = "industrial"',
       "timings = { lease_ms = 300 }",
-      "4:13: timings.lease_ms: lease_ms >= heartbeat_ms + 2 * pass_ms",
+      "4:13: timings.lease_ms: lease_ms is too short",
     ],
     ['url = "https://witness.example.net"', "", "6:1: witness.url: missing, expected an https:// address"],
     ["[witness]", "[witnes]", "6:1: witnes: unknown key, did you mean witness?"],
@@ -248,7 +248,7 @@ describe("common mistakes are named", () => {
   test.each([
     ["cluster = “plant”", 'found the typographic quote “, expected a straight one: "'],
     ["cluster = „plant“", 'found the typographic quote „, expected a straight one: "'],
-    ["cluster = plant", "found text without quotes, expected a quoted string"],
+    ["cluster = plant", "found text without quotes, expected true, false, a number, or text in quotes"],
     ["cluster: plant", "found a colon, expected = between key and value"],
     ["cluster\u00a0= 1", "found the special space U+00A0, expected an ordinary one"],
     ["[node]\nid = 1\n[node]", "found [node] a second time, expected [[node]] where several are possible"],

@@ -90,18 +90,18 @@ const repetitions: readonly Refusal[] = [
   {
     path: ["node", 3, "public_key"],
     value: key(2),
-    message: `found "${key(2)}", which is already used by node[1].public_key, expected one that neither another node nor the witness has`,
+    message: `found a string (hidden, as it may be a secret), which is already used by node[1].public_key, expected one that neither another node nor the witness has`,
   },
   {
     path: ["node", 0, "public_key"],
     value: key(1000),
-    message: `found "${key(1000)}", which is already used by witness.public_key, expected one that neither another node nor the witness has`,
+    message: `found a string (hidden, as it may be a secret), which is already used by witness.public_key, expected one that neither another node nor the witness has`,
   },
   {
     path: ["node", 1, "links", 0],
     value: "10.0.0.1:5405",
     message:
-      'found "10.0.0.1:5405", which is already used by node[0].links[0], expected one that no other socket of the site has',
+      'found "10.0.0.1:5405", which is already used by node[0].links[0], expected one that no other link or WAN address of the site has',
   },
   {
     path: ["node", 3, "wan"],
@@ -114,7 +114,7 @@ const repetitions: readonly Refusal[] = [
     value: "10.0.0.2:5405",
     at: ["node", 1, "links", 0],
     message:
-      'found "10.0.0.2:5405", which is already used by node[0].wan, expected one that no other socket of the site has',
+      'found "10.0.0.2:5405", which is already used by node[0].wan, expected one that no other link or WAN address of the site has',
   },
   {
     path: ["ticket"],
@@ -189,7 +189,8 @@ const reachability: readonly Refusal[] = [
   {
     path: ["node", 1, "links"],
     value: ["10.0.0.2", "10.0.1.2"],
-    message: "found 2, expected 1 like node[0].links, because all nodes of a site have the same networks",
+    message:
+      "found 2 network addresses, expected 1 like node[0].links, because all nodes of a site have the same networks",
   },
 ]
 
@@ -307,13 +308,13 @@ describe("[C5] counts are bounded", () => {
       message: "found 16, expected 1 to 15 [[site]] tables",
     })
     expect(errorsOf(parse(plain(1, 31, 31)))).toEqual([
-      { path: ["site", 0, "name"], message: "found 31, expected 1 to 30 [[node]] tables with this site" },
+      { path: ["site", 0, "name"], message: "found 31 nodes at this site, expected 1 to 30" },
     ])
   })
 
   test("a site without nodes is refused", () => {
     expect(errorsOf(parse(plain(2, 3, 3)))).toEqual([
-      { path: ["site", 1, "name"], message: "found 0, expected 1 to 30 [[node]] tables with this site" },
+      { path: ["site", 1, "name"], message: "found 0 nodes at this site, expected 1 to 30" },
     ])
   })
 

@@ -52,7 +52,7 @@ describe("timings with which the gate of a healthy node closes", () => {
 
   test("[T19] are a warning that names the shortest lease that is enough, and disable nothing", () => {
     expect(found(gated(33))).toEqual([
-      "[T19] 0.899 * lease_ms - 40 >= heartbeat_ms + 2 * pass_ms + lateness_ms: 0.899 * 33 - 40 >= 10 + 2 + 1 is false, so the gate may close between two renewals and drop the traffic of a healthy service; set lease_ms = 59 or more",
+      "lease_ms = 33 is too short for heartbeat_ms = 10, pass_ms = 1 and lateness_ms = 1, so the gate may close between two renewals and drop the traffic of a healthy service. Set lease_ms = 59 in [timings] [T19]",
     ])
     expect(whyDisabled(gated(33), kinds, "web")).toBeUndefined()
     expect(found(gated(58))).toHaveLength(1)
@@ -65,9 +65,7 @@ describe("timings with which the gate of a healthy node closes", () => {
 
   test("[T19] with the profile fast count on the tick that it requires", () => {
     const late = { ...oneSite(), profile: "fast", timings: { heartbeat_ms: 11 } }
-    expect(JSON.stringify(found(withIps(late, "10.0.0.50/24")))).toContain(
-      "0.899 * 45 - 18 >= 11 + 4 + 8 is false",
-    )
+    expect(JSON.stringify(found(withIps(late, "10.0.0.50/24")))).toContain("Set lease_ms = 46 ")
   })
 
   test("[T19] are refused if a change brings them or the first virtual IP, and block no other change", () => {

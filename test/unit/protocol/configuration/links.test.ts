@@ -39,14 +39,12 @@ describe("[C11] thresholds of links", () => {
     {
       links: { jitter_critical_ms: 4 },
       path: ["links", "jitter_critical_ms"],
-      message:
-        "found jitter_ms = 5 and jitter_critical_ms = 4, expected jitter_critical_ms not below jitter_ms [C11]",
+      message: "jitter_critical_ms must not be below jitter_ms. Set jitter_critical_ms = 5 or more [C11]",
     },
     {
       links: { jitter_ms: 11 },
       path: ["links", "jitter_ms"],
-      message:
-        "found jitter_ms = 11 and jitter_critical_ms = 10, expected jitter_critical_ms not below jitter_ms [C11]",
+      message: "jitter_critical_ms must not be below jitter_ms. Set jitter_critical_ms = 11 or more [C11]",
     },
   ])("$message", ({ links, path, message }) => {
     expect(errorsOf(withLinks(links))).toEqual([{ path, message }])

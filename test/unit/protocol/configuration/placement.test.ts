@@ -88,12 +88,14 @@ describe("services apart, and back", () => {
     {
       ledger: {},
       proxy: { mode: "manual", after: ["ledger"] },
-      error: "found with clone = true, which is for services that run on all their nodes [C19]",
+      error:
+        "this key does not apply to a clone, which runs on all its nodes at once; remove the key, or clone = true [C19]",
     },
     {
       ledger: {},
       proxy: ipService,
-      error: 'found "ip" in a clone, expected another service for it, with the key only_with [C19]',
+      error:
+        'found "ip" in a clone, but this kind must run on one node at a time; move the resource to a separate service, and name the clone in only_with of that service [C19]',
     },
     { ledger: { after: ["proxy"] }, error: 'found "proxy", expected one of' },
     {
@@ -147,7 +149,8 @@ describe("failures", () => {
     expect(errorsOf(parse(plant({}, 3)))).toEqual([
       {
         path: ["service", 0, "resource", 0, "restart_limit"],
-        message: "restart_limit < migration_threshold: 3 < 3 is false [C14]",
+        message:
+          "restart_limit must be below the service's migration_threshold of 3. Set restart_limit = 2, or raise migration_threshold [C14]",
       },
     ])
   })

@@ -163,7 +163,7 @@ describe("[C9] the completed configuration", () => {
     const relaxed = parse({ ...plain, profile: "relaxed" })
     expect(relaxed).toMatchObject({
       kind: "error",
-      error: [{ message: "timeout_s * 1000 >= 3 * lease_ms: 5000 >= 3 * 2000 is false [WD1]" }],
+      error: [{ message: "timeout_s is too short for a ring lease of 2000 ms. Set it to 6 [WD1]" }],
     })
   })
 

@@ -55,7 +55,7 @@ test.each([
   [
     "writes that would wait for ever",
     cluster({ replicas: true, alone: "wait", nodes: ["n1"] }, database),
-    'found "wait" with 1 node at site north, expected more than 1',
+    'found "wait" with 1 node at site north, expected at least 2 nodes',
   ],
   ["a database without replicas", cluster({}, database), "with replicas = true"],
   ["a database after a store", cluster({ replicas: true }, store, database), "with replicas = true"],

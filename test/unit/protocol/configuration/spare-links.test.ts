@@ -91,7 +91,7 @@ describe("serial lines and disks", () => {
   it("[T18] a lease that a link alone could not keep is refused, with the one that it needs", () => {
     const slow = withSpares([[`${serial},9600`], [`${serial},9600`]])
     const message = errorsOf(parse(slow))[0]?.message ?? ""
-    const needed = Number(/set lease_ms = (\d+), or a faster serial line \[T18\]$/.exec(message)?.[1])
+    const needed = Number(/Set lease_ms = (\d+) in \[timings\] \[T18\]$/.exec(message)?.[1])
     expect(needed).toBeGreaterThan(3_000)
     expect(errorsOf(parse({ ...slow, ...lease(needed - 1) }))).toHaveLength(1)
     expect(errorsOf(parse({ ...slow, ...lease(needed) }))).toEqual([])

@@ -6,6 +6,7 @@ import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import {
   brokenTimingRules,
   type TimingRule,
+  timingProofs,
   timingRules,
   timingsFrom,
 } from "../../../../protocol/configuration/checks/timings.ts"
@@ -17,7 +18,7 @@ import { accepted, errorsOf, oneSite, parse } from "../../../support/config-buil
 
 const profileNames = ["industrial", "energy", "relaxed"] as const satisfies readonly ProfileName[]
 
-/** Timings that break a rule under a profile, and the numbers in the message. */
+/** Timings that break a rule under a profile, and the numbers on the proof sheet. */
 interface Breach {
   readonly rule: string
   readonly profile: ProfileName
@@ -190,11 +191,13 @@ describe("inequalities", () => {
   test.each(breaches)(
     "[$rule] refused under $profile with $timings",
     ({ rule, profile, timings, blamed, numbers }) => {
-      const broken = timingRules.find((each) => each.id === rule)
+      const draft = readTable(fileOf(kinds), { timings }, { path: [], errors: [] })
+      const proofs = timingProofs(timingsFrom(profiles[profile], draft?.timings))
+      expect(proofs.find((proof) => proof.rule.id === rule)?.figures).toBe(numbers)
       const errors = errorsOf(parse({ ...oneSite(), profile, timings }))
       expect(errors).toContainEqual({
         path: ["timings", blamed],
-        message: `${broken?.text}: ${numbers} is false [${rule}]`,
+        message: expect.stringContaining(`[${rule}]`),
       })
     },
   )
@@ -224,7 +227,7 @@ describe("inequalities", () => {
     expect(parse({ ...oneSite(), timings: { wan_silent_ms: 3000 } }).kind).toBe("ok")
   })
 
-  test("all broken rules are reported, each with its numbers", () => {
+  test("all broken rules are reported", () => {
     const errors = errorsOf(parse({ ...oneSite(), timings: { lease_ms: 90, claim_stagger_ms: 500 } }))
     expect(errors.map((error) => error.message.split(" ").at(-1))).toEqual(["[T1]", "[T5]", "[T14]", "[T15]"])
   })
@@ -232,7 +235,10 @@ describe("inequalities", () => {
   test("a rule is skipped if one of its keys could not be read", () => {
     const errors = errorsOf(parse({ ...oneSite(), timings: { lease_ms: "400", heartbeat_ms: 900 } }))
     expect(errors).toEqual([
-      { path: ["timings", "lease_ms"], message: 'found "400", expected a whole number from 10 to 60000' },
+      {
+        path: ["timings", "lease_ms"],
+        message: 'found "400", expected a whole number from 10 to 60000, without quotes',
+      },
     ])
   })
 })
@@ -264,7 +270,7 @@ describe("the budget of a pass", () => {
   test("[T17] is enough for the nodes of the largest site, or the error names a value that is enough", () => {
     const errors = errorsOf(parse({ ...oneSite(30), profile: "energy" })).map(({ message }) => message)
     expect(errors).toEqual([
-      "pass_ms >= nodes / 3: 5 >= 30 / 3 is false, because the token would not reach all nodes in time; set pass_ms = 10 and raise lease_ms by twice the difference (T1) [T17]",
+      "pass_ms is too short for a site of 30 nodes. Set lease_ms = 190 and pass_ms = 10 in [timings] [T17]",
     ])
     expect(
       errorsOf(parse({ ...oneSite(30), profile: "energy", timings: { pass_ms: 10, lease_ms: 190 } })),

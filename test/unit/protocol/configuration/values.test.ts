@@ -48,7 +48,11 @@ const shapes: readonly Refusal[] = [
   { path: ["version"], value: undefined, message: "missing, expected a whole number from 1 to 4294967295" },
   { path: ["version"], value: 0, message: "found 0, expected a whole number from 1 to 4294967295" },
   { path: ["version"], value: 1.5, message: "found 1.5, expected a whole number from 1 to 4294967295" },
-  { path: ["version"], value: "1", message: 'found "1", expected a whole number from 1 to 4294967295' },
+  {
+    path: ["version"],
+    value: "1",
+    message: 'found "1", expected a whole number from 1 to 4294967295, without quotes',
+  },
   {
     path: ["profile"],
     value: "quick",
@@ -71,12 +75,12 @@ const shapes: readonly Refusal[] = [
   {
     path: ["witness", "url"],
     value: "https://me:secret@w.example.net",
-    message: `found "https://me:secret@w.example.net", ${urlExpected}`,
+    message: `found a string (hidden, as it may be a secret), ${urlExpected}`,
   },
   {
     path: ["witness", "url"],
     value: "https://w.example.net/?key=1",
-    message: `found "https://w.example.net/?key=1", ${urlExpected}`,
+    message: `found a string (hidden, as it may be a secret), ${urlExpected}`,
   },
   {
     path: ["witness", "url"],
@@ -87,12 +91,12 @@ const shapes: readonly Refusal[] = [
   {
     path: ["witness", "public_key"],
     value: "k".repeat(42),
-    message: `found "${"k".repeat(42)}", ${keyExpected}`,
+    message: `found a string (hidden, as it may be a secret), ${keyExpected}`,
   },
   {
     path: ["node", 2, "public_key"],
     value: `${"k".repeat(42)}B`,
-    message: `found "${"k".repeat(42)}B", ${keyExpected}`,
+    message: `found a string (hidden, as it may be a secret), ${keyExpected}`,
   },
   { path: ["node"], value: 7, message: "found 7, expected 1 to 64 [[node]] tables" },
   { path: ["node", 3], value: 7, message: "found 7, expected a table" },
@@ -172,16 +176,22 @@ const shapes: readonly Refusal[] = [
   { path: [...first, "kind"], value: undefined, message: `missing, ${kindExpected}` },
   { path: [...first, "kind"], value: "lsb", message: `found "lsb", ${kindExpected}` },
   { path: [...first, "start"], value: undefined, message: `missing, ${commandExpected}` },
-  { path: [...first, "stop"], value: "/usr/bin/stop", message: `found "/usr/bin/stop", ${commandExpected}` },
+  {
+    path: [...first, "stop"],
+    value: "/usr/bin/stop",
+    message: `found a string (hidden, as it may be a secret), ${commandExpected}, in square brackets`,
+  },
   {
     path: [...first, "stop", 0],
     value: "ledgerctl",
-    message: 'found "ledgerctl", expected a program\'s absolute path, for example /usr/bin/ledgerctl',
+    message:
+      "found a string (hidden, as it may be a secret), expected a program's absolute path, for example /usr/bin/ledgerctl",
   },
   {
     path: [...first, "monitor", 1],
     value: "a\0b",
-    message: 'found "a\\u0000b", expected a string of at most 4096 characters without NUL',
+    message:
+      "found a string (hidden, as it may be a secret), expected a string of at most 4096 characters without NUL",
   },
   {
     path: [...first, "start_timeout_ms"],
@@ -198,12 +208,17 @@ const shapes: readonly Refusal[] = [
     value: "10s",
     message: 'found "10s", expected a whole number from 1 to 86400000',
   },
-  { path: [...first, "environment"], value: "A=1", message: 'found "A=1", expected a table' },
+  {
+    path: [...first, "environment"],
+    value: "A=1",
+    message: "found a string (hidden, as it may be a secret), expected a table",
+  },
   {
     path: [...first, "environment"],
     value: { A: 1 },
     at: [...first, "environment", "A"],
-    message: "found 1, expected a string of at most 4096 characters without NUL",
+    message:
+      "found a number, expected a string of at most 4096 characters without NUL; put the value in quotes",
   },
   {
     path: [...first, "environment"],

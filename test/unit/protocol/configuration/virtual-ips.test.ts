@@ -89,7 +89,7 @@ describe("the key proof", () => {
 
   test("[C12] gate needs an address", () => {
     expect(messages([resource("daemon")], { proof: "gate" })).toEqual([
-      'service.0.proof: found "gate" without a resource of kind "ip" or "port", expected one, because the gate only blocks virtual IPs and ports',
+      'service.0.proof: found "gate" without a resource of kind "ip" or "port", but the gate only blocks virtual IPs and ports; add such a resource, or choose another proof',
     ])
   })
 

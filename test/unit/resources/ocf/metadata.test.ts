@@ -51,8 +51,8 @@ describe("[H7] the meta-data of an OCF agent", () => {
     [{ path: "/a", count: "-4", loud: "Yes", trace_ra: "1" }, []],
     [{}, ["ocf:x:Test: parameter path is required"]],
     [{ path: "/a", pth: "/b" }, ["ocf:x:Test: no parameter pth; there are count, loud, path"]],
-    [{ path: "/a", count: "4x" }, ['ocf:x:Test: parameter count is "4x", expected a whole number']],
-    [{ path: "/a", loud: "very" }, ['ocf:x:Test: parameter loud is "very", expected true or false']],
+    [{ path: "/a", count: "4x" }, ["ocf:x:Test: parameter count must be a whole number"]],
+    [{ path: "/a", loud: "very" }, ["ocf:x:Test: parameter loud must be true or false"]],
   ])("finds what is wrong with %j", (parameters, problems) => {
     expect(doubtsOf(resource(parameters), read())).toEqual(problems)
   })

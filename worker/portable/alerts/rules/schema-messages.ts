@@ -39,7 +39,7 @@ export function messageOf({ type, expected, requirement, input }: v.BaseIssue<un
     case "integer":
       return "expected a whole number"
     case "boolean":
-      return "expected true or false"
+      return "expected true or false, without quotes"
     case "array":
       return "expected an array, in square brackets"
     case "max_length":
