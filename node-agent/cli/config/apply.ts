@@ -10,6 +10,7 @@ import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import { dependentsOf } from "../../../protocol/configuration/stop-times.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
+import { failingStopText } from "../../core/service/plan/failing-stops.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import {
   formatConfigErrors,
@@ -310,6 +311,10 @@ async function showStep(
   for (const line of newWarnings(from, to)) print(line)
   const stopping = stoppable(step, destroyed)
   for (const name of await wantedOf(runtimeDirectory, stopping)) print(planFor(name, step, dead, status))
+  const affected: readonly string[] = stopping.flatMap((name) => [name, ...dependentsOf(from.services, name)])
+  for (const { name, owner, impairment } of status.services)
+    if (impairment?.cause === "resource-stuck" && owner !== undefined && affected.includes(name))
+      print({ warning: failingStopText(name, owner) })
   for (const name of change.reloadedServices)
     print(
       `service ${name} keeps running; quorumbeat status shows if a setting is rejected or needs a restart`,

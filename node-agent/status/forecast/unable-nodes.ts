@@ -6,7 +6,18 @@ import type { ServiceState } from "../../core/service/state.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import { nameOf } from "../../core/step/step.ts"
 
-export interface UnableNode {
+export interface AbilityStatus {
+  /** Nodes that are unable to run the service at the moment, through no fault of the service. */
+  readonly unable: readonly UnableNode[]
+  /** Members that cannot run all its preferred resources. Left out if there are none. */
+  readonly incomplete?: readonly IncompleteNode[] | undefined
+}
+
+export function abilityStatus(node: ServiceState, name: ServiceName): AbilityStatus {
+  return { unable: unableNodes(node, name), incomplete: incompleteNodes(node, name) }
+}
+
+interface UnableNode {
   readonly node: string
   readonly cause: string
   readonly detail: string
@@ -14,7 +25,7 @@ export interface UnableNode {
   readonly expected?: true
 }
 
-export function unableNodes(node: ServiceState, name: ServiceName): readonly UnableNode[] {
+function unableNodes(node: ServiceState, name: ServiceName): readonly UnableNode[] {
   const service = node.config.services.find((each) => each.name === name)
   return [...(node.view?.phases ?? [])].flatMap(([member, phases]) => {
     const reported = phases.get(name)
@@ -26,17 +37,14 @@ export function unableNodes(node: ServiceState, name: ServiceName): readonly Una
   })
 }
 
-export interface IncompleteNode extends Obstacle {
+interface IncompleteNode extends Obstacle {
   readonly node: string
   /** How many preferred resources it cannot run. */
   readonly lacks: number
 }
 
 /** Undefined if there are none. */
-export function incompleteNodes(
-  node: ServiceState,
-  name: ServiceName,
-): readonly IncompleteNode[] | undefined {
+function incompleteNodes(node: ServiceState, name: ServiceName): readonly IncompleteNode[] | undefined {
   const found = [...(node.view?.phases ?? [])].flatMap(([member, phases]) => {
     const expected = phases.get(name)?.expected
     if (expected?.lacks === undefined) return []

@@ -67,12 +67,7 @@ import { type FaultyDisk, faultyDisks } from "../../core/ticket/reports/disks.ts
 import { witnessPathAt } from "../../core/ticket/reports/standby-reports.ts"
 import { holderHeard, type TicketStatus, ticketStatus } from "../../core/ticket/reports/status.ts"
 import { holdsTicket, needsTicket } from "../../core/ticket/votes.ts"
-import {
-  type IncompleteNode,
-  incompleteNodes,
-  type UnableNode,
-  unableNodes,
-} from "../forecast/unable-nodes.ts"
+import { type AbilityStatus, abilityStatus } from "../forecast/unable-nodes.ts"
 import { type ForceStatus, forceStatus } from "./force.ts"
 import { type RingKeyStatus, ringKeyStatus } from "./key-rotation.ts"
 import {
@@ -237,10 +232,6 @@ export interface NodeStatus extends GateStatus, LeftoverStatus, ForceStatus, Par
     readonly standby_site?: StandbySite | undefined
     /** The service should run at this site, and no node is able to run it. */
     readonly down: boolean
-    /** Nodes that are unable to run the service at the moment, through no fault of the service. */
-    readonly unable: readonly UnableNode[]
-    /** Members that cannot run all its preferred resources. Left out if there are none. */
-    readonly incomplete?: readonly IncompleteNode[] | undefined
     /** Members on which the service is not in the state that was ordered. Left out if there are none. */
     readonly findings?: readonly ServiceFinding[] | undefined
     /** Another site that has lost the ticket, and has not finished stopping the service. */
@@ -254,7 +245,8 @@ export interface NodeStatus extends GateStatus, LeftoverStatus, ForceStatus, Par
     readonly unreachable?: ReachStatus["unreachable"]
     /** Undefined for a service that left the configuration. */
     readonly safety: Safety | undefined
-  } & ReplicationStatus)[]
+  } & AbilityStatus &
+    ReplicationStatus)[]
   /** Services that run on all their nodes at once. Left out if there are none. */
   readonly clones?: readonly CloneStatus[] | undefined
   readonly checks?: readonly CheckStatus[] | undefined
@@ -476,8 +468,7 @@ function serviceStatus(
     findings: findingsOf(node, record.service),
     unstopped_at: unstoppedAt(node, record.service),
     dual_active: node.dualActiveServices.has(record.service) || undefined,
-    unable: unableNodes(node, record.service),
-    incomplete: incompleteNodes(node, record.service),
+    ...abilityStatus(node, record.service),
     impairment: phase && impairmentIn(phase),
     ...reachStatus(node, record),
     safety: service === undefined ? undefined : safetyNow(node, service, now),
