@@ -1,9 +1,10 @@
 /** Time without the service after random bursts of faults. Virtual time, so the machine does not matter. */
+import { randomInt } from "node:crypto"
 import { type Burst, runBurst } from "../../simulation/bursts/burst.ts"
 import { newCluster, withBriefVotes } from "../../simulation/bursts/watched.ts"
 import { countOption, listOption } from "../options.ts"
 import { type Bench, type Section, verdictLine } from "../section.ts"
-import { formatStatistics, statisticsOf } from "../statistics.ts"
+import { estimateMean, estimateShare, formatEstimate, statisticsOf } from "../statistics.ts"
 
 /** Targets are in seconds. By default a pair has none, because it waits out the vote of a holder that died alone. */
 const layouts = [
@@ -14,6 +15,9 @@ const layouts = [
   { name: "2x2", layout: "2x2", file: newCluster, target: { p95: 4, max: 10 } },
 ] as const
 
+/** Seconds. About one burst in twenty of a pair waits far longer, so its p95 would depend on the seeds. */
+const longOutage = 10
+
 const names = layouts.map(({ name }) => name)
 
 export const bursts: Section = {
@@ -22,37 +26,44 @@ export const bursts: Section = {
   repeats: 100,
   options: {
     layouts: listOption(`some of ${names.join(", ")}`, names),
-    "first-seed": countOption("seed of the first burst (default 1)"),
+    "first-seed": countOption("seed of the first burst (default: a random one)"),
     restarts: { about: "also list the bursts with a needless restart" },
   },
   async measure(bench) {
     const chosen = bench.options.layouts?.split(",") ?? names
-    for (const each of layouts) if (chosen.includes(each.name)) measureLayout(bench, each)
+    const first = Number(bench.options["first-seed"] ?? randomInt(1, 100_000_000))
+    bench.say(`  --first-seed=${first} --repeats=${bench.repeats}; 95 % confidence intervals in parentheses`)
+    for (const each of layouts) if (chosen.includes(each.name)) measureLayout(bench, each, first)
   },
 }
 
 function measureLayout(
   { repeats, options, say, summarize }: Bench,
   { name, layout, file, target }: (typeof layouts)[number],
+  first: number,
 ): void {
-  const first = Number(options["first-seed"] ?? 1)
   const all = Array.from({ length: repeats }, (_, index) => runBurst(layout, file, first + index))
-  const times = statisticsOf(all.map(({ after }) => after))
+  const outages = all.map(({ after }) => after)
+  const times = statisticsOf(outages)
+  const longShare = estimateShare(outages.filter((outage) => outage > longOutage).length, repeats)
+  const meanOutage = estimateMean(outages)
   const mean = (of: (burst: Burst) => number) =>
     (all.reduce((sum, each) => sum + of(each), 0) / repeats).toFixed(1)
-  say(`  ${name.padEnd(11)}${formatStatistics(times, "s")}`)
+  say(`  ${name.padEnd(11)}above ${longOutage} s: ${formatEstimate(longShare, "%")}`)
+  say(`    mean ${formatEstimate(meanOutage, "s")}, longest of this run ${times.max} s`)
   say(
     `    per burst: ${mean(({ total }) => total)} s off from the first fault on, ${mean(({ posts }) => posts)} requests`,
   )
   say(`    per 100 bursts: ${mean(({ needless }) => 100 * needless)} restarts on a node without a fault`)
   for (const { seed, after, needless, isCopyWait, story, violations } of all) {
     if (violations.length > 0) throw new Error(`${name}, seed ${seed}: ${violations[0]}`)
-    if (after > (target?.max ?? 10) || (needless > 0 && options.restarts !== undefined))
+    if (after > (target?.max ?? longOutage) || (needless > 0 && options.restarts !== undefined))
       say(`    seed ${seed}: ${after} s${isCopyWait ? " (CP3)" : ""}: ${story.join("; ")}`)
   }
-  summarize({ what: `burst, ${name}, p95`, value: times.p95, unit: "s" })
+  summarize({ what: `bursts above ${longOutage} s, ${name}`, value: longShare.value, unit: "%" })
+  summarize({ what: `burst, ${name}, mean`, value: meanOutage.value, unit: "s" })
   if (target === undefined) return
   const isShort = all.every(({ after, isCopyWait }) => isCopyWait || after <= target.max)
-  say(verdictLine(`p95 within ${target.p95} s`, times.p95 <= target.p95))
+  say(verdictLine(`19 of 20 within ${target.p95} s`, times.p95 <= target.p95))
   say(verdictLine(`all within ${target.max} s, except for the check against copies (CP3)`, isShort))
 }

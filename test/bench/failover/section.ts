@@ -1,6 +1,7 @@
 /**
  * How long a client is without a virtual IP when its owner fails, and whether two nodes ever answer: Quorumbeat, keepalived,
  * and Pacemaker with Corosync, one after the other in the same kind of network namespaces, three nodes each.
+ * Only the system `pair` has two nodes and a witness.
  */
 import { mkdtempSync } from "node:fs"
 import { join } from "node:path"
@@ -17,11 +18,11 @@ import { formatStatistics, statisticsOf } from "../statistics.ts"
 import { Faults } from "./faults.ts"
 import { keepalived } from "./keepalived.ts"
 import { pacemaker } from "./pacemaker.ts"
-import { quorumbeat } from "./quorumbeat.ts"
+import { pair, quorumbeat } from "./quorumbeat.ts"
 import { type System, start } from "./system.ts"
 import { type Case, cases, startLimit, type Trial, Trials, watchedAfter } from "./trials.ts"
 
-const nodes = ["a1", "a2", "a3"]
+const threeNodes = ["a1", "a2", "a3"]
 
 const titles: Readonly<Record<Case, string>> = {
   "link-down": "cable pulled",
@@ -38,6 +39,7 @@ const usual: Readonly<Record<string, Repeats>> = {
   "keepalived-0.01s": { "link-down": 20, kill: 2, stop: 2 },
   energy: { "link-down": 8 },
   industrial: { "link-down": 8, kill: 1, stop: 1 },
+  pair: { "link-down": 8 },
   "keepalived-0.1s": { "link-down": 8 },
   pacemaker: { "link-down": 2, kill: 1 },
 }
@@ -48,13 +50,14 @@ const comparisons: Readonly<Record<string, readonly string[]>> = {
   fast: ["keepalived-0.01s"],
   energy: ["keepalived-0.1s"],
   industrial: ["keepalived-0.1s", "pacemaker"],
+  pair: [],
 }
 
 const systemNames = allSystems("", false).map(({ name }) => name)
 
 export const failover: Section = {
   name: "failover",
-  title: "3 nodes: the time without an answer at a virtual IP when its owner fails, probed every millisecond",
+  title: "the time without an answer at a virtual IP when its owner fails, probed every millisecond",
   options: {
     systems: listOption(`any of ${systemNames.join(", ")}`, systemNames),
     faults: listOption("any of link-down, first (the same, with fresh processes), kill, stop", cases),
@@ -76,6 +79,7 @@ function allSystems(program: string, trace: boolean): readonly System[] {
     ...(Object.keys(profiles) as readonly ProfileName[]).map((profile) =>
       quorumbeat(profile, `Quorumbeat, profile ${profile}`, { profile, program, trace }),
     ),
+    pair(program, trace),
     keepalived("keepalived-0.01s", "keepalived, advert_int 0.01, vrrp_rt_priority 50", 0.01, true),
     keepalived("keepalived-0.1s", "keepalived, advert_int 0.1", 0.1, false),
     keepalived("keepalived-1s", "keepalived, advert_int 1 (its default)", 1, false),
@@ -118,23 +122,38 @@ function repeatsOf({ options }: Bench, { name }: System): readonly (readonly [Ca
 }
 
 async function measureOne(bench: Bench, system: System): Promise<Results> {
+  if (system.isSingleUse)
+    return await runSeries(bench, system, (kind, repeat) =>
+      withTrials(bench, system, (trials) => trials.run(kind, repeat)),
+    )
+  return await withTrials(bench, system, (trials) =>
+    runSeries(bench, system, (kind, repeat) => trials.run(kind, repeat)),
+  )
+}
+
+async function runSeries(bench: Bench, system: System, run: Trials["run"]): Promise<Results> {
+  const results = new Map<Case, readonly Trial[]>()
+  for (const [kind, repeats] of repeatsOf(bench, system)) {
+    const series: Trial[] = []
+    while (series.length < repeats) series.push(await run(kind, series.length))
+    results.set(kind, series)
+    report(bench, kind, series)
+  }
+  return results
+}
+
+/** Starts the system on new machines, and removes them afterwards. */
+async function withTrials<T>(bench: Bench, system: System, use: (trials: Trials) => Promise<T>): Promise<T> {
+  const { nodes = threeNodes } = system
   const directory = mkdtempSync(join(bench.workplace.directory, `${system.name}-`))
   const plan = { number: 180, nodes, directory, isMeasured: true, families: ["ipv4"] } as const
   const stage = new Stage({ ...system.equipment, ...plan })
-  const results = new Map<Case, readonly Trial[]>()
   let faults: Faults | undefined
   try {
     await stage.open()
     faults = await Faults.open(stage)
     await start(system, stage, startLimit)
-    const trials = new Trials(system, stage, faults)
-    for (const [kind, repeats] of repeatsOf(bench, system)) {
-      const series: Trial[] = []
-      while (series.length < repeats) series.push(await trials.run(kind, series.length))
-      results.set(kind, series)
-      report(bench, kind, series)
-    }
-    return results
+    return await use(new Trials(system, stage, faults))
   } finally {
     await faults?.close()
     await system.end?.()

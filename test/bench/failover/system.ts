@@ -13,6 +13,10 @@ export interface System {
   readonly peer?: Peer
   /** Milliseconds from one heartbeat of a node to its next. */
   readonly heartbeat: number
+  /** Three by default. */
+  readonly nodes?: readonly string[]
+  /** Each fault hits a new cluster, because the system would take long to get back to its normal state. */
+  readonly isSingleUse?: boolean
   readonly equipment?: Equipment
   /** Writes what the nodes need; called once, before any of them starts. */
   prepare(stage: Stage): Promise<void>

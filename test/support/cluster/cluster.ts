@@ -44,6 +44,8 @@ export interface ClusterPlan extends ClusterSettings, LayoutPlan {
   readonly environment?: AgentSettings["environment"]
   /** One for each node, of the same name. The caller removes them after the cluster has stopped. */
   readonly machines?: Machines | undefined
+  /** A machine whose cable is pulled loses the witness too. With a WAN, that is always so. */
+  readonly isWitnessBehindCable?: boolean
   /** How many interfaces of a machine carry a link of the ring (1). */
   readonly links?: number
   /** The size of the disks `runtime` and `state` of each machine, so that they can be filled. The machines must be off. */
@@ -145,7 +147,10 @@ export class Cluster {
     const { configFile, credentialFile, alertsFile } = this.layout
     const files = ["--config", configFile, "--credential-file", credentialFile, "--alerts", alertsFile]
     await this.quorumbeat("witness", "register", ...files)
-    if (this.#plan.machines !== undefined) this.#way = new WitnessWay(this.machines, this.layout)
+    const { machines, isWitnessBehindCable = false } = this.#plan
+    if (machines === undefined) return
+    const host = machines.hasWan || isWitnessBehindCable ? machines.addGuest("witness") : undefined
+    this.#way = new WitnessWay(machines, this.layout, host)
   }
 
   get program(): string {

@@ -1,9 +1,10 @@
 /**
  * The path from nodes on machines to the witness, which listens on the loopback interface of the test. Agents speak plain
  * HTTP to their own machine only, so each node has a relay. A socket in the file system joins both sides, because it belongs
- * to no network. With a WAN, the path leads over it to the third location. Without one, it does not use the node's cable.
+ * to no network. With a `host`, the path leads over the network to that machine. Without one, it does not use the node's cable.
  */
 import { join } from "node:path"
+import type { Machine } from "../machines/machine.ts"
 import type { Machines } from "../machines/machines.ts"
 import { Child } from "./child.ts"
 import type { ClusterLayout } from "./layout.ts"
@@ -14,9 +15,8 @@ export class WitnessWay {
   readonly #relays = new Map<string, Child>()
   readonly #logFile: string
 
-  constructor(machines: Machines, { directory, sites }: ClusterLayout) {
+  constructor(machines: Machines, { directory, sites }: ClusterLayout, host: Machine | undefined) {
     this.#logFile = join(directory, "witness-relays.log")
-    const host = machines.hasWan ? machines.addGuest("witness") : undefined
     const add = (name: string, ...program: readonly string[]) => this.#programs.set(name, program)
     for (const { name: site, nodes, forwarderPort: port } of sites) {
       const socket = join(directory, `${site}.relay`)

@@ -3,7 +3,7 @@ import { Cluster, type ClusterPlan } from "../cluster/cluster.ts"
 import type { Stage } from "./stage.ts"
 
 export type FloatingPlan = Pick<ClusterPlan, "program" | "profile" | "services"> &
-  Partial<Pick<ClusterPlan, "timings" | "trace">>
+  Partial<Pick<ClusterPlan, "timings" | "trace" | "sites" | "hasWitness" | "isWitnessBehindCable">>
 
 /** No agent runs yet. Each interface carries a link, and the first node of a pair is its tie-breaker. */
 export function prepareCluster(stage: Stage, plan: FloatingPlan): Promise<Cluster> {
