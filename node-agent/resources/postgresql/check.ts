@@ -11,7 +11,7 @@ import { needsOf } from "./adoption/listening.ts"
 import { type Survey, survey } from "./adoption/survey.ts"
 import { layoutWarnings } from "./data/layout.ts"
 import type { PostgresqlResource } from "./description.ts"
-import { automaticStart, installationOf, knownData, notInstalled } from "./installation.ts"
+import { automaticStart, installationOf, knownData, likelyStarts, notInstalled } from "./installation.ts"
 import { Instance, type ServerNetwork } from "./instance.ts"
 import { readControlFile } from "./standby/control-file.ts"
 
@@ -61,10 +61,10 @@ export function checkInstallation(
   const installation = installationOf(config, places)
   if (installation === undefined) return { problems: [notInstalled(config)], warnings: [] }
   const isUnknown = installation.configuration === undefined && !existsSync(join(data, "PG_VERSION"))
-  return {
-    problems: automaticStart(data, installation, places),
-    warnings: isUnknown ? [unknown(data, places)] : layoutWarnings(data, config.walDirectory),
-  }
+  const problems = automaticStart(data, installation, places)
+  const starts = problems.length === 0 ? likelyStarts(data, installation, places) : []
+  const layout = isUnknown ? [unknown(data, places)] : layoutWarnings(data, config.walDirectory)
+  return { problems, warnings: [...starts, ...layout] }
 }
 
 /** This machine is the node that has its name, or else one of its addresses. */

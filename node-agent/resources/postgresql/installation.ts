@@ -1,6 +1,6 @@
 /** Finds the binaries, configuration and log for a data directory, in the layouts of Debian and RHEL. */
 import { existsSync, realpathSync } from "node:fs"
-import { dirname, join, resolve } from "node:path"
+import { basename, dirname, join, resolve } from "node:path"
 import { tryOr } from "../../../protocol/result.ts"
 import { entriesOf } from "./data/layout.ts"
 import type { PostgresqlResource } from "./description.ts"
@@ -86,18 +86,59 @@ function enabledUnitsOf(data: string, { units }: Places): readonly string[] {
   const wanted = join(units, "multi-user.target.wants")
   return entriesOf(wanted).filter((unit) => {
     if (!/^postgres.*\.service$/.test(unit)) return false
-    const own = join(units, unit)
-    // A masked unit is a link to /dev/null.
-    if (realPath(own) === "/dev/null") return false
-    const dropIns = entriesOf(`${own}.d`).filter((name) => name.endsWith(".conf"))
-    const files = [
-      existsSync(own) ? own : join(wanted, unit),
-      ...dropIns.toSorted().map((name) => join(`${own}.d`, name)),
-    ]
-    const text = files.map((file) => readOwned(file) ?? "").join("\n")
+    const text = unitText(units, join(wanted, unit))
     const named = [...text.matchAll(/^Environment=.*\bPGDATA=([^\s"]+)/gm)].at(-1)?.[1]
     return named !== undefined && realPath(named) === realPath(data)
   })
+}
+
+/** The unit that `link` enables, with its overrides. Empty for a masked unit, which links to /dev/null. */
+function unitText(units: string, link: string): string {
+  const own = join(units, basename(link))
+  if (realPath(own) === "/dev/null") return ""
+  const dropIns = entriesOf(`${own}.d`).filter((name) => name.endsWith(".conf"))
+  const files = [existsSync(own) ? own : link, ...dropIns.toSorted().map((name) => join(`${own}.d`, name))]
+  return files.map((file) => readOwned(file) ?? "").join("\n")
+}
+
+/** Warns of other enabled units that run PostgreSQL on this data. Only their text suggests that they do. */
+export function likelyStarts(
+  data: string,
+  { configuration, version }: Installation,
+  places = usualPlaces,
+): readonly string[] {
+  // Debian's unit for one cluster ignores `manual` in `start.conf` if the unit itself is enabled.
+  const debian = configuration && `postgresql@${version}-${basename(dirname(configuration))}.service`
+  const paths = [data, ...(configuration ? [configuration, dirname(configuration)] : [])].map(realPath)
+  const startsServer = (link: string): boolean => {
+    const text = unitText(places.units, link)
+    if (basename(link) === debian) return text !== ""
+    return pathsOfServerIn(text).some((path) => paths.includes(realPath(path)))
+  }
+  // systemd cannot use a folder or a unit that is unreadable.
+  const units = entriesOf(places.units)
+    .filter((name) => /\.(wants|requires)$/.test(name))
+    .map((name) => join(places.units, name))
+    .flatMap((folder) => tryOr(() => entriesOf(folder), []).map((unit) => join(folder, unit)))
+    .filter((link) => link.endsWith(".service") && tryOr(() => startsServer(link), false))
+    .map((link) => basename(link))
+  return [...new Set(units)].map(
+    (unit) => `${unit} seems to start the server on ${data} at boot; if so, run systemctl disable ${unit}`,
+  )
+}
+
+/** If the unit runs PostgreSQL: the paths on its command line, and its `PGDATA`. */
+function pathsOfServerIn(unit: string): readonly string[] {
+  const valuesOf = (key: string): readonly string[] =>
+    [...unit.replaceAll("\\\n", " ").matchAll(new RegExp(`^${key}=-?(.*)`, "gm"))].map(
+      ([, text = ""]) => text,
+    )
+  const command = valuesOf("ExecStart").at(-1) ?? ""
+  if (!/(^|\/)(postgres|postmaster)(\s|$)|\bpg_ctl\s/.test(command)) return []
+  const files = valuesOf("EnvironmentFile").map((file) => readOwned(file.trim()) ?? "")
+  const variables = [...valuesOf("Environment"), ...files].join("\n")
+  const named = [...variables.matchAll(/^[^#\n]*\bPGDATA=(\S+)/gm)].at(-1)?.[1] ?? ""
+  return `${command} ${named}`.match(/\/[^\s"']+/g) ?? []
 }
 
 interface Binaries {

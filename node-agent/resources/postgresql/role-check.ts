@@ -19,6 +19,7 @@ import { checkSubscriptions } from "./primary/subscriptions.ts"
 import { NoLogin, NotAccepting, Refused } from "./session.ts"
 import { readControlFile } from "./standby/control-file.ts"
 import { follow } from "./standby/following.ts"
+import { noteOnFreeSenders } from "./standby/free-senders.ts"
 import { keepPasswordInReach, usesCurrentPassword } from "./standby/password-file.ts"
 import { foreignTimeline } from "./standby/position.ts"
 import { ReplayWatch, replayOf } from "./standby/replay.ts"
@@ -131,6 +132,7 @@ export class RoleCheck {
     if (role === "primary" && !isPromoting()) await this.#instance.housekeeping.keepRole()
     this.#instance.notes.set("catalogs", await noteOnCatalogs(this.#instance, role))
     this.#instance.notes.set(promotionsBlocked, await noteOnPrepared(this.#instance, role))
+    this.#instance.notes.set("wal-senders", await noteOnFreeSenders(this.#instance, role))
     await this.#checkNewConnection(role)
     // This comes last, because `DROP SUBSCRIPTION` locks the catalog while it waits for the publisher.
     await checkSubscriptions(this.#instance, role)

@@ -68,6 +68,18 @@ it("[PG32] a standby that is restarted by hand streams again after the next chec
   await write(1)
 })
 
+it("[PG32] after a start by hand, a restart by the agent keeps the password from copies again", async () => {
+  await formPair()
+  a2.run("pg_ctl", "-D", a2.data, "-w", "stop")
+  a2.startByHand()
+  await a2.resource.monitor()
+  await a2.resource.operations.restart(undefined, signal)
+  await write(1)
+  const copy = await takeSnapshot()
+  copy.startByHand()
+  await expect.poll(() => copy.log, patiently).toContain("no password supplied")
+})
+
 it("[PG32] a snapshot at another address is named, ended and not counted", async () => {
   await formPair()
   const copy = await startSnapshot(a1.socketFolder)

@@ -1,14 +1,14 @@
 // Errors in the configuration files of a running server. On real servers.
 
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs"
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { expect, it } from "vitest"
+import { expect, it, onTestFinished } from "vitest"
 import { readOnly, settingsFrozen } from "../../../node-agent/core/step/replica.ts"
 import type { Note } from "../../../node-agent/resources/notes.ts"
 import { signal } from "../../support/driver-context.ts"
-import { a1, a2, first, formPair, patiently, second, write } from "../../support/postgresql/pair.ts"
-import type { Server } from "../../support/postgresql/servers.ts"
+import { a1, a2, clientOf, first, formPair, patiently, second, write } from "../../support/postgresql/pair.ts"
+import { connect, type Server } from "../../support/postgresql/servers.ts"
 
 function addLine(server: Server, name: string, line: string): { place: string; repair: () => void } {
   const file = join(server.data, name)
@@ -100,6 +100,93 @@ it("[PG33] a node whose files make transactions read-only is named, until the li
     await expect.poll(() => noteOf(server, readOnly), patiently).toBeUndefined()
   }
   await expect.poll(() => a1.ask("SHOW default_transaction_read_only"), patiently).toEqual(["off"])
+})
+
+it("[PG31] a missing library for the server is named, and prevents a restart", async () => {
+  await a1.resource.start(signal)
+  await a1.promote(first)
+  const check = () => a1.resource.operations.checkRestart()
+  for (const list of ["", " plpgsql , $libdir/plpgsql.so", '"plpgsql", "$libdir/plpgsql"']) {
+    addLine(a1, "postgresql.conf", `shared_preload_libraries = '${list}'`)
+    await check()
+  }
+  addLine(a1, "postgresql.conf", `dynamic_library_path = '$libdir:${a1.socketFolder}'`)
+  for (const list of ['"plpgsql, plpgsql"', "plpgsql plpgsql", "plpgsql, own"]) {
+    const { place } = addLine(a1, "postgresql.conf", `shared_preload_libraries = '${list}'`)
+    await expect(check()).rejects.toThrow(place)
+  }
+  const library = join(a1.socketFolder, "own.so")
+  writeFileSync(library, "")
+  await expect.poll(() => noteOf(a1, "libraries"), patiently).toBeUndefined()
+  rmSync(library)
+  const named = { effect: "fault", text: expect.stringContaining('"own"') }
+  await expect.poll(() => noteOf(a1, "libraries"), patiently).toMatchObject(named)
+})
+
+it("[PG33] a missing library for sessions is named, until the line is removed", async () => {
+  await formPair()
+  const { place, repair } = addLine(a2, "postgresql.conf", "session_preload_libraries = 'auto_explian'")
+  await a2.ask("SELECT pg_reload_conf()")
+  const named = { effect: "no-failover", text: expect.stringContaining(place) }
+  await expect.poll(() => noteOf(a2, readOnly), patiently).toMatchObject(named)
+  await expect(a2.ask("SELECT 1")).rejects.toThrow()
+  repair()
+  await expect.poll(() => noteOf(a2, readOnly), patiently).toBeUndefined()
+  await expect.poll(() => a2.ask("SELECT 1"), patiently).toEqual(["1"])
+})
+
+it("[PG32] a line of pg_hba.conf that would trust a copy of a standby is named", async () => {
+  await a1.resource.start(signal)
+  await a1.promote(first)
+  await a1.ask("CREATE ROLE copiers ROLE quorumbeat")
+  for (const [earlier, line, isNamed] of [
+    ["", "host replication all 192.0.2.0/24 trust", true],
+    ["", "host all all 192.0.2.0/24 trust", false],
+    ["", "hostnossl app,replication quorumbeat 2001:db8::/32 trust", true],
+    ["", "host replication barman,+absent all trust", false],
+    ["", "host replication +copiers samenet trust", true],
+    ["", "host replication all 0.0.0.0 0.0.0.0 trust", true],
+    ["", "host replication all all scram-sha-256", false],
+    ["host replication quorumbeat all reject", "host replication all samenet trust", false],
+    ["host replication all 192.0.2.0/24 md5", "host replication all 192.0.2.7/32 trust", false],
+    ["host replication all 192.0.2.0/25 md5", "host replication all 192.0.2.0/24 trust", true],
+    ["hostssl replication all all md5", "host replication all all trust", true],
+  ] as const) {
+    const { repair } = addLine(a1, "pg_hba.conf", earlier)
+    const { place } = addLine(a1, "pg_hba.conf", line)
+    await a1.resource.operations.checkRestart()
+    const note = a1.resource.notes().find(({ topic }) => topic === "trusted-copies")
+    expect(note?.text, line).toEqual(isNamed ? expect.stringContaining(place) : undefined)
+    repair()
+  }
+})
+
+it("[PG34] a standby whose WAL senders are all taken is named", async () => {
+  await formPair()
+  const take = async () => {
+    const client = connect(a2.socketFolder, 5544, "postgres replication=database")
+    onTestFinished(() => client.close())
+    await client.query("SELECT 1")
+    return client
+  }
+  const limit = Number((await a2.ask("SHOW max_wal_senders"))[0])
+  for (let taken = 1; taken < limit; taken += 1) await take()
+  expect(await noteOf(a2, "wal-senders")).toBeUndefined()
+  const last = await take()
+  expect(await noteOf(a2, "wal-senders")).toMatchObject({ effect: "slow-failover" })
+  last.close()
+  await expect.poll(() => noteOf(a2, "wal-senders"), patiently).toBeUndefined()
+})
+
+it("[PG12] a session with the name of pglogical's worker makes the primary unsafe", async () => {
+  await a1.resource.start(signal)
+  await a1.promote(first)
+  const worker = clientOf(a1)
+  await worker.query("SET application_name = 'pglogical manager 5'")
+  expect(await noteOf(a1, "subscriptions")).toBeUndefined()
+  await worker.query("SET application_name = 'pglogical apply 5:2875150205'")
+  const text = expect.stringContaining("pglogical subscription in database postgres")
+  expect(await noteOf(a1, "subscriptions")).toMatchObject({ effect: "unsafe", text })
 })
 
 it("[RS41] a primary that blocks writes reports a client's waiting commit", async () => {

@@ -9,6 +9,7 @@ import { localLoginProblem } from "../admission.ts"
 import { automaticStart } from "../installation.ts"
 import type { Instance } from "../instance.ts"
 import { database } from "../login.ts"
+import { trustWarnings } from "../operations/trusted-copies.ts"
 import { assertEditable, readOwned } from "../owner.ts"
 import { describeDefault, weakDefaultsIn, weakDefaultsQuery } from "../primary/durability.ts"
 import { shownName } from "../primary/names.ts"
@@ -112,6 +113,7 @@ async function warningsOf(instance: Instance, canAsk: boolean): Promise<readonly
     ...missing.map((address) => `listen_addresses in the key settings lacks ${address}`),
     ...defaults.map(([, , object = "", value = ""]) => describeDefault(object, value)),
     ...(canAsk ? await subscriptionWarnings(instance) : []),
+    ...(canAsk ? await trustWarnings(instance) : []),
     ...unlogged.map(
       (name) =>
         `database ${name} has unlogged tables, which every restart, switchover and failover empties; keep one with ALTER TABLE ... SET LOGGED`,

@@ -17,6 +17,7 @@ import { isReplica, problemsOf } from "../primary/promotion.ts"
 import { literal } from "../session.ts"
 import { dropSlot } from "../slots/listing.ts"
 import { isAgentSlot } from "../slots/names.ts"
+import { sourceAfterRestart } from "../standby/password-file.ts"
 import { primaryLimits } from "../standby/recovery-settings.ts"
 import { until } from "../until.ts"
 import { cancellable } from "../verbs.ts"
@@ -65,7 +66,7 @@ export class PostgresqlOperations implements Operations {
       if (right === undefined) {
         await instance.shutDown(signal)
         // It streams again at once, so a quick restart does not take it out of the in-sync set.
-        await instance.start(signal, instance.settings().source)
+        await instance.start(signal, sourceAfterRestart(instance))
         await this.#updateNotes()
         return
       }

@@ -13,8 +13,10 @@ import { nextStart } from "../adoption/start-settings.ts"
 import type { Instance } from "../instance.ts"
 import { readOwned } from "../owner.ts"
 import { listed } from "./configured.ts"
+import { checkLibraries, libraryFix } from "./libraries.ts"
 import { checkLoginFiles } from "./login-files.ts"
 import { checkReadOnly } from "./read-only.ts"
+import { checkTrustedCopies } from "./trusted-copies.ts"
 
 /** Values are in the units of `pg_settings`. */
 export interface Change {
@@ -41,7 +43,7 @@ const retryTime = 10_000
 export class PendingRestart {
   readonly #instance: Instance
   readonly #fix: string
-  /** The configuration files at the last update. */
+  /** The configuration files and preloaded libraries at the last update. */
   #files: readonly string[] = []
   #pid: number | undefined
   #seen = ""
@@ -92,8 +94,9 @@ export class PendingRestart {
     const logins = await checkLoginFiles(this.#instance)
     this.#files = [...new Set([...this.#files, ...logins.files])]
     notes.set("login-files", logins.note)
+    if (!logins.preventsStart) await checkTrustedCopies(this.#instance)
     const frozen = await this.#instance.reloads.check()
-    if (frozen === undefined) await checkReadOnly(this.#instance)
+    const unloadable = frozen === undefined ? await this.#checkValues() : undefined
     const changes = await this.#changes().catch((cause) => {
       const fix = "Find the error with: SELECT * FROM pg_file_settings WHERE error IS NOT NULL"
       if (!(cause instanceof InvalidFiles)) throw cause
@@ -103,6 +106,7 @@ export class PendingRestart {
     })
     notes.set("files", undefined)
     if (logins.preventsStart) throw new InvalidFiles(logins.note?.text)
+    if (unloadable !== undefined) throw new InvalidFiles(unloadable)
     if (pid !== this.#instance.pid) return changes
     this.#pid = pid
     if (changes.length === 0) this.#instance.configured.noteRunning()
@@ -117,6 +121,18 @@ export class PendingRestart {
     } as const
     notes.set(pendingRestart, reasons.length === 0 ? undefined : note)
     return changes
+  }
+
+  /** Notes harmful values that PostgreSQL accepts. Returns the reason if the server would not start. */
+  async #checkValues(): Promise<string | undefined> {
+    const instance = this.#instance
+    const ofServer = await checkLibraries(instance, "shared_preload_libraries")
+    const ofSessions = await checkLibraries(instance, "session_preload_libraries")
+    this.#files = [...new Set([...this.#files, ...ofServer.files, ...ofSessions.files])]
+    await checkReadOnly(instance, ofSessions)
+    const text = ofServer.problem && `${ofServer.problem}, so the server would not start again`
+    instance.notes.set("libraries", text ? { effect: "fault", text, fix: libraryFix } : undefined)
+    return text
   }
 
   async #changes(): Promise<readonly Change[]> {
@@ -149,8 +165,9 @@ export class PendingRestart {
   #fingerprint(): string {
     const { pid, data, options } = this.#instance
     const folders = this.#files.map(dirname).filter((folder) => folder !== data)
-    const times = [...this.#files, ...folders].map(
-      (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs,
+    // A misspelt library may have a path that cannot exist.
+    const times = [...this.#files, ...folders].map((path) =>
+      tryOr(() => statSync(path, { throwIfNoEntry: false })?.mtimeMs, undefined),
     )
     return JSON.stringify([pid, isUpgraded(pid), options.config.settings, times])
   }

@@ -1,9 +1,10 @@
 /**
- * Finds `default_transaction_read_only` in the files of one node (SPEC PG33). The agent's own sessions
- * override it, so a promotion would succeed, and every client's write would fail.
+ * Finds `default_transaction_read_only`, or a missing library for sessions, in the files of one node (SPEC
+ * PG33). The agent's own sessions override both, so a promotion would succeed, and no client could write.
  */
 import { readOnly } from "../../../core/step/replica.ts"
 import type { Instance } from "../instance.ts"
+import { type LibraryFindings, libraryFix } from "./libraries.ts"
 
 const name = "default_transaction_read_only"
 
@@ -13,8 +14,12 @@ const query = `SELECT to_json(sourcefile || ' line ' || sourceline) FROM pg_file
 const fix =
   "Remove that line. If all nodes are meant to have it, put it into the key settings of the resource."
 
-export async function checkReadOnly(instance: Instance): Promise<void> {
+export async function checkReadOnly(instance: Instance, ofSessions: LibraryFindings): Promise<void> {
   const { notes, configured, reloads } = instance
+  if (ofSessions.problem !== undefined) {
+    const text = `${ofSessions.problem}, so clients cannot log in on this node`
+    return notes.set(readOnly, { effect: "no-failover", text, fix: libraryFix })
+  }
   const [[place] = []] = configured.isInFile(name) ? [] : await instance.query(query)
   // The server keeps the value until it reads its files again.
   if (place === undefined && notes.all.some(({ topic }) => topic === readOnly)) reloads.request()

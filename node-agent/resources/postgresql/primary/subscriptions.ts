@@ -13,6 +13,14 @@ const query = `SELECT to_json(quote_ident(subname)), to_json(quote_ident(datname
   FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
   WHERE subenabled AND subsynccommit !~* '^${waitingValues}$' ORDER BY datname, subname`
 
+/**
+ * pglogical commits with `off` or `local`, whatever the settings are. Its catalog is inside each database, so
+ * this looks for its workers.
+ */
+const pglogicalQuery = `SELECT DISTINCT to_json(quote_ident(datname))::text
+  FROM pg_stat_get_activity(NULL) JOIN pg_database d ON d.oid = datid
+  WHERE application_name ~ '^pglogical apply [0-9]+:[0-9]+$' ORDER BY 1`
+
 interface WeakSubscription {
   readonly text: string
   /** The statement that corrects it, to be run in its database. */
@@ -31,8 +39,13 @@ export async function subscriptionWarnings(instance: Instance): Promise<readonly
 }
 
 async function weakSubscriptions(instance: Instance): Promise<readonly WeakSubscription[]> {
-  return (await instance.query(query)).map(([name = "", database = "", value]) => ({
+  const ofPglogical = (await instance.query(pglogicalQuery)).map(([database = ""]) => ({
+    text: `a pglogical subscription in database ${shownName(database)} never waits for the standbys, so a failover can lose its rows for good`,
+    fix: "CREATE SUBSCRIPTION ... WITH (synchronous_commit = on), in place of the pglogical subscription",
+  }))
+  const builtIn = (await instance.query(query)).map(([name = "", database = "", value]) => ({
     text: `subscription ${shownName(name)} in database ${shownName(database)} has synchronous_commit = ${value}, so a failover can lose its rows for good`,
     fix: `ALTER SUBSCRIPTION ${shownName(name)} SET (synchronous_commit = on)`,
   }))
+  return [...builtIn, ...ofPglogical]
 }

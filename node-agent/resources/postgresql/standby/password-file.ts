@@ -48,6 +48,12 @@ export function keepPasswordInReach(instance: Instance): void {
     instance.change({ source: source.replace(throughDescriptor, name) })
 }
 
+/** The `primary_conninfo` for a restart by the agent, after which the server has the descriptor again. */
+export function sourceAfterRestart(instance: Instance): string {
+  const { source } = instance.settings()
+  return source.includes(throughDescriptor) ? source : source.replace(name, throughDescriptor)
+}
+
 /** A server that was started by hand or by an earlier release has none. The agent starts a stopped one. */
 function hasDescriptor({ pid, data }: Instance): boolean {
   if (pid === undefined) return true

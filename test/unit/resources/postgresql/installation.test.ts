@@ -124,3 +124,23 @@ it("a mistyped path is noticed, because no server has its data there", () => {
   const { warnings } = checkInstallation({ data: join(root, "data/15/mian") }, places)
   expect(warnings).toEqual([expect.stringContaining(`this machine has ${join(root, "data/15/main")} and`)])
 })
+
+it.each([
+  ["db.service", "ExecStart=/opt/bin/pg_ctl start \\\n -D ROOT/data/15/main/", 1],
+  ["db.service", "EnvironmentFile=-ROOT/variables\nExecStart=/opt/bin/postgres", 1],
+  ["db.service", "ExecStart=/opt/bin/postgres -D ROOT/etc/15/main", 1],
+  ["db.service", "ExecStart=/opt/bin/postgres -D ROOT/data/15/main2", 0],
+  ["backup.service", "ExecStart=/bin/backup --user postgres ROOT/data/15/main", 0],
+  ["postgresql@15-main.service", "ExecStart=-/usr/bin/pg_ctlcluster %i start", 1],
+  ["postgresql@15-other.service", "ExecStart=-/usr/bin/pg_ctlcluster %i start", 0],
+])("the enabled unit %s with %j gets %i warnings", (name, text, count) => {
+  const { root, places } = machine({
+    ...cluster,
+    "etc/15/main/start.conf": "manual\n",
+    variables: 'PGDATA="ROOT/data/15/main"\n#PGDATA=/elsewhere\n',
+    [`units/default.target.wants/${name}`]: text,
+  })
+  const { problems, warnings } = checkInstallation({ data: join(root, "data/15/main") }, places)
+  expect(problems).toEqual([])
+  expect(warnings.filter((warning) => warning.endsWith(`disable ${name}`))).toHaveLength(count)
+})
