@@ -1,6 +1,7 @@
 /** Everything that a course can draw, and the checks. A new feature adds its entries here. */
 
 import type { CheckOf } from "./check.ts"
+import { counters } from "./checks/counters.ts"
 import { failedStops } from "./checks/failed-stops.ts"
 import { fencing } from "./checks/fencing.ts"
 import { honesty } from "./checks/honesty.ts"
@@ -84,5 +85,6 @@ export const checks: readonly CheckOf[] = [
   orders,
   writes,
   memory,
+  counters,
   fencing,
 ]

@@ -4,7 +4,7 @@ import { services, steps } from "./catalogue.ts"
 import { between, pick, shuffled } from "./chance.ts"
 import { type LayoutName, layoutNames, layouts, type Plan } from "./plan.ts"
 
-export interface Course extends Pick<Plan, "profile" | "spared"> {
+export interface Course extends Pick<Plan, "profile" | "spared" | "isAged"> {
   readonly layout: LayoutName
   /** Names from the catalogue. */
   readonly services: readonly string[]
@@ -70,10 +70,11 @@ function drawRound(random: Random, names: readonly string[]): Round {
   return draw(random) < 0.25 ? { turns, haste: between(random, 0, 10_000) } : { turns }
 }
 
-export function planOf({ profile, spared, layout, services: names }: Omit<Course, "rounds">): Plan {
+export function planOf({ profile, spared, isAged, layout, services: names }: Omit<Course, "rounds">): Plan {
   return {
     profile,
     spared,
+    isAged,
     layout,
     sites: layouts[layout],
     services: names.map((name) => named(services, name)),

@@ -7,6 +7,7 @@ import { basename, join } from "node:path"
 import { builtProgram } from "../support/cluster/workplace.ts"
 import { removeControlGroup } from "../support/machines/systemd.ts"
 import { throughOwnMachine } from "../support/runner/own-machine.ts"
+import { withAgedClocks } from "./age.ts"
 import { controlGroupVariable } from "./control-group.ts"
 import type { Course } from "./course.ts"
 import { exitStatus, type Outcome } from "./outcome.ts"
@@ -22,7 +23,7 @@ export interface Result {
 
 export async function launch(course: Course, program: string, interruption: AbortSignal): Promise<Result> {
   const folder = mkdtempSync(join(tmpdir(), "quorumbeat-chaos-"))
-  const [command = "", ...before] = throughOwnMachine
+  const [command = "", ...before] = [...(course.isAged ? withAgedClocks() : []), ...throughOwnMachine]
   const own = [process.execPath, join(import.meta.dirname, "one-course.ts"), JSON.stringify(course)]
   const child = spawn(command, [...before, ...own], {
     detached: true,

@@ -24,7 +24,7 @@ docs/develop/testing.md. Uses only its own networks, so several can run side by 
   --services=LIST  any of ${namesOf(services).join(", ")} (drawn)
   --steps=LIST     any of ${namesOf(steps).join(", ")} (all)
   --course=NAME    a fixed course instead: ${Object.keys(fixedCourses).join(", ")}
-  --endurance=N    instead, one cluster of two sites with nginx and PostgreSQL, and one step in each of N minutes
+  --endurance=N    instead, one aged cluster of two sites with nginx and PostgreSQL, and one step in each of N minutes
   --reverted       take fixes out of the product, one at a time, and expect a finding for each
   --fixes=LIST     with --reverted, any of ${namesOf(fixes).join(", ")} (all)
 

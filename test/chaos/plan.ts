@@ -22,6 +22,8 @@ export interface Plan {
   readonly profile?: (typeof profileNames)[number] | undefined
   /** A node that no fault is aimed at, so that its processes live as long as the course. */
   readonly spared?: string | undefined
+  /** The clocks and the stored counters start as after years. */
+  readonly isAged?: boolean | undefined
   readonly layout: LayoutName
   readonly sites: readonly SitePlan[]
   readonly services: readonly Service[]

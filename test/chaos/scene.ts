@@ -9,9 +9,11 @@ import { Lab } from "../support/cluster/lab.ts"
 import { now } from "../support/cluster/waiting.ts"
 import type { Machines } from "../support/machines/machines.ts"
 import { giveNodesTheReceiver } from "../support/receivers/on-nodes.ts"
+import { ageRecord } from "./age.ts"
 import { Clients } from "./clients/clients.ts"
 import { Displays, metricsAddress } from "./displays/displays.ts"
 import { hasPdu, Pdu, withPdu } from "./fencing/pdu.ts"
+import { withHeapProbe } from "./heap.ts"
 import { NameServers, withWitnessByName } from "./name-servers.ts"
 import { Operator } from "./operator/operator.ts"
 import { hasSites, type Plan } from "./plan.ts"
@@ -63,6 +65,7 @@ export class Scene {
       tickets: hasSites(plan) ? Object.fromEntries(tickets.map(({ name, sites }) => [name, sites])) : {},
       services: this.servicePlans,
       agentOptions: () => ["--metrics", metricsAddress],
+      environment: ({ name, directory }) => (name === plan.spared ? withHeapProbe(directory) : {}),
       machines: {
         ...(hasSites(plan) ? { sites } : {}),
         disks: Object.assign({}, ...services.map(({ disks }) => disks)),
@@ -87,6 +90,7 @@ export class Scene {
   /** Starts everything. It does not wait for the services. */
   async open(): Promise<void> {
     await this.lab.open()
+    if (this.plan.isAged) await Promise.all(this.cluster.layout.nodes.map(ageRecord))
     giveNodesTheReceiver(this.cluster)
     await this.nameServers.start(this.cluster)
     if (hasPdu(this.plan)) await this.pdu.start()

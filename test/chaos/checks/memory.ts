@@ -1,6 +1,7 @@
-/** The memory of the agent that is never restarted does not grow. */
+/** The memory of the agent that is never restarted does not grow. Each sample follows a garbage collection. */
 import { readFileSync } from "node:fs"
 import { type CheckOf, Finding } from "../check.ts"
+import { liveHeapOf } from "../heap.ts"
 
 /** Of the last quarter of the course over the second. Code is compiled and buffers fill up in the first. */
 const growthMax = 0.1
@@ -10,16 +11,18 @@ const roundsMin = 60
 export const memory: CheckOf = (scene) => {
   const { spared } = scene.plan
   if (spared === undefined) return {}
-  const samples: { readonly part: string; readonly pid: number | undefined; readonly megabytes: number }[] =
-    []
+  const pids = new Map<string, number>()
+  const samples: { readonly part: string; readonly megabytes: number }[] = []
   return {
-    repaired() {
+    async repaired() {
       const agent = scene.cluster.agent(spared)
-      for (const [part, pid] of Object.entries({ "real-time": agent.pid, control: agent.controlPid })) {
-        if (samples.some((each) => each.part === part && each.pid !== pid))
-          throw new Finding(`the ${part} process of ${spared} has ended, although no fault has hit it`)
+      for (const [name, pid] of Object.entries({ "real-time": agent.pid, control: agent.controlPid })) {
+        if (pid === undefined || pid !== (pids.get(name) ?? pid))
+          throw new Finding(`the ${name} process of ${spared} has ended, although no fault has hit it`)
+        pids.set(name, pid)
+        samples.push({ part: `heap of the ${name}`, megabytes: await liveHeapOf(pid, agent.node.directory) })
         const [, kilobytes] = /RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? []
-        samples.push({ part, pid, megabytes: Number(kilobytes) / 1024 })
+        samples.push({ part: `private memory of the ${name}`, megabytes: Number(kilobytes) / 1024 })
       }
     },
     end() {
@@ -29,7 +32,7 @@ export const memory: CheckOf = (scene) => {
           return some.reduce((sum, { megabytes }) => sum + megabytes, 0) / some.length
         })
         scene.say(
-          `  ${part} process of ${spared}, MiB in each quarter: ${quarters.map((each) => each.toFixed(1)).join(", ")}`,
+          `  ${part} process of ${spared}, MiB in each quarter: ${quarters.map((each) => each.toFixed(2)).join(", ")}`,
         )
         const [, second = 0, , last = 0] = quarters
         return all.length >= roundsMin && last > second * (1 + growthMax)
