@@ -95,6 +95,7 @@ function wasRemoved(stateDirectory: string): boolean {
 async function keepClosed(native: Native, gate: ClosedGate, lock: string, checks: number): Promise<void> {
   const socket = new NetlinkSocket(native, netlinkNetfilter)
   let checked: number | undefined
+  let { fingerprint } = gate
   let lastFailure: string | undefined
   for (let count = 0; count < checks; count += 1) {
     if (count > 0) await sleep(checkInterval)
@@ -103,7 +104,9 @@ async function keepClosed(native: Native, gate: ClosedGate, lock: string, checks
     if (!existsSync(lock) || isHolderAlive(lock)) return
     const failure = attempt(() => {
       if (generation === checked || isInUse(native)) return
-      if (restoreClosedGate(socket, gate, generation)) print(`gate-repaired: ${entriesOf(gate).join(", ")}`)
+      const restored = restoreClosedGate(socket, { ...gate, fingerprint }, generation)
+      fingerprint = restored.fingerprint
+      if (restored.isRepaired) print(`gate-repaired: ${entriesOf(gate).join(", ")}`)
       checked = generation
     })
     if (failure !== undefined && failure !== lastFailure) print(`gate-not-repaired: ${failure}; retrying`)

@@ -17,6 +17,7 @@ const schema = v.object({
   nodes: list(v.string()),
   ports: list(v.number()),
   servicePorts: list(v.object({ port: v.number(), protocol: v.picklist(transports) })),
+  fingerprint: v.optional(v.string()),
 })
 
 export type GateRecord = v.InferOutput<typeof schema>

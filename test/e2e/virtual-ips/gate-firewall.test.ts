@@ -1,6 +1,11 @@
 // The gate beside the machine's firewall, which is saved, reloaded and flushed, and the gate's test of itself.
 
-import { afterEach, beforeEach, expect, it } from "vitest"
+import { once } from "node:events"
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
+import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { Namespaces } from "../../support/namespaces.ts"
 import { DrivenGate, type DrivenGatePlan } from "../../support/virtual-ips/driven-gate.ts"
@@ -204,4 +209,54 @@ it("[G6] the self-test passes after an older release has left the test addresses
   const drop = "type filter hook output priority -450; ip6 saddr 100::5162 drop"
   nft(`table inet quorumbeat-left { chain outbound { ${drop}; }; }`)
   expect((await start()).state).toMatchObject({ kind: "ready" })
+})
+
+it.each([
+  { end: "leave", before: "quorumbeat-left", after: "quorumbeat-left" },
+  { end: "check", before: "quorumbeat", after: "quorumbeat-starting" },
+])("[GB6] the watcher repairs single rules and chains of $before", async ({ end, before, after }) => {
+  const { gate } = await start("owned", ["10.77.8.102", "tcp:8080"])
+  await gate.says(end)
+  await gate.end()
+  const folder = mkdtempSync(join(tmpdir(), "watcher-"))
+  writeFileSync(join(folder, "agent.lock"), "")
+  const main = join(import.meta.dirname, "../../../node-agent/main.ts")
+  const options = ["--state-dir", folder, "--runtime-dir", folder]
+  network.run("near", process.execPath, [main, "after-stop", ...options])
+  const listed = (table: string) => run("near", `nft -a list table inet ${table} 2>/dev/null || true`)
+  const chainOf = (table: string) =>
+    `inet ${table} ${/chain (\S+) .*\s+type filter/.exec(listed(table))?.[1]}`
+  const deleteRule = (table: string) =>
+    nft(`delete rule ${chainOf(table)} ${/type filter.*\n.* # (handle \d+)/.exec(listed(table))?.[1]}`)
+
+  // The first damage precedes the watcher's start.
+  deleteRule(before)
+  const watcher = network.spawn("near", process.execPath, [main, "gate-watcher", ...options])
+  const exited = once(watcher, "exit")
+  onTestFinished(async () => {
+    rmSync(folder, { recursive: true })
+    await exited
+  })
+  let output = ""
+  watcher.stdout?.on("data", (text) => {
+    output += text
+  })
+  await expect.poll(() => output, { timeout: 20_000 }).toContain("gate-repaired")
+  const rules = () => run("near", `nft list table inet ${after}`)
+  const intact = rules()
+  for (const damage of [
+    () => deleteRule(after),
+    () => nft(`flush chain ${chainOf(after)}; delete chain ${chainOf(after)}`),
+    () => nft(`insert rule ${chainOf(after)} accept`),
+    () => nft(`add table inet ${after} { flags dormant; }`),
+  ]) {
+    damage()
+    await expect.poll(rules, { timeout: 20_000 }).toBe(intact)
+  }
+
+  await sleep(1_200)
+  const withHandles = listed(after)
+  nft("add table ip other")
+  await sleep(1_200)
+  expect(listed(after)).toBe(withHandles)
 })
