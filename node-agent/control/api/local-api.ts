@@ -37,6 +37,7 @@ import type {
 import type { NodeStatus } from "../../status/report/status.ts"
 import { type ClientQuestion, clientQuestion } from "../clients/questions.ts"
 import type { HistoryEntry } from "../history/history.ts"
+import { inSlices } from "../history/slices.ts"
 import type { FromControl, StatusReport } from "../messages.ts"
 import type { RunningConfiguration } from "../own-file.ts"
 import type { NodeReceivers } from "../receivers/node-receivers.ts"
@@ -305,8 +306,11 @@ export class LocalApi {
   /** `?since_ms=` is a wall-clock time. Without it, the whole stored history is returned. */
   async #answerHistory(response: ServerResponse, query: URLSearchParams): Promise<void> {
     const since = Number(query.get("since_ms") ?? 0)
-    if (!Number.isFinite(since)) answer(response, 400, { error: "since_ms is not a number" })
-    else answer(response, 200, { entries: await this.historySince(wallTime(since)) })
+    if (!Number.isFinite(since)) return answer(response, 400, { error: "since_ms is not a number" })
+    const parts: string[] = []
+    for await (const entries of inSlices(await this.historySince(wallTime(since))))
+      parts.push(JSON.stringify(entries).slice(1, -1))
+    answerText(response, 200, `{"entries":[${parts.join(",")}]}`)
   }
 
   #answerInstance({ body }: ReceivedRequest, response: ServerResponse): void {
@@ -395,6 +399,10 @@ function userOf({ headers }: ReceivedRequest): string | undefined {
 }
 
 function answer(response: ServerResponse, status: number, body: object): void {
+  answerText(response, status, JSON.stringify(body))
+}
+
+function answerText(response: ServerResponse, status: number, json: string): void {
   response.writeHead(status, { "content-type": "application/json" })
-  response.end(`${JSON.stringify(body)}\n`)
+  response.end(`${json}\n`)
 }

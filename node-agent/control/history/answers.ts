@@ -182,13 +182,14 @@ const noAnswer = { error: "the checks could not be run there" }
 
 /** The newest entries that fit, in their order. */
 function historyText(entries: readonly HistoryEntry[]): string {
-  const texts = entries.map(asciiJson)
-  let first = texts.length
+  const texts: string[] = []
   let characters = 0
-  for (let index = texts.length - 1; index >= 0; index -= 1) {
-    characters += (texts[index]?.length ?? 0) + 1
+  for (const entry of entries.toReversed()) {
+    const text = asciiJson(entry)
+    characters += text.length + 1
     if (characters > historyCharactersMax) break
-    first = index
+    texts.push(text)
   }
-  return `{"entries":[${texts.slice(first).join(",")}],"is_cut":${first > 0},"now_ms":${wallNow()}}`
+  const isCut = texts.length < entries.length
+  return `{"entries":[${texts.reverse().join(",")}],"is_cut":${isCut},"now_ms":${wallNow()}}`
 }

@@ -19,6 +19,7 @@ import { changesBetween, type Transition } from "../transitions.ts"
 import { LastRuns, type SiteRun, siteRunsBetween } from "./last-runs.ts"
 import { type Observation, type Observed, Observer, observation } from "./observations.ts"
 import { lineOfChange, linesOfEvents, RecentLog } from "./recent-log.ts"
+import { inSlices } from "./slices.ts"
 import type { StatusWithLog } from "./start-watch.ts"
 
 export type HistoryEntry = {
@@ -127,8 +128,8 @@ export class History {
     const old = await readFile(join(this.#options.directory, oldFile), "utf8").catch(() => "")
     // The old file may have replaced a still older one.
     if (old !== "") this.lastRuns.noteLoss()
-    const entries = linesIn(text)
-    for (const entry of [...linesIn(old), ...entries]) this.lastRuns.note(entry)
+    const entries = parseLines(text.split("\n"))
+    for (const entry of [...parseLines(old.split("\n")), ...entries]) this.lastRuns.note(entry)
     const events = entries.flatMap((entry) => (entry.kind === "event" ? [entry.event.id] : []))
     this.#events = new Set(events)
     const touched = this.#observer && (await stat(this.#path).catch(() => undefined))
@@ -202,14 +203,17 @@ export async function readHistory(directory: string, from: WallTime): Promise<re
   const texts = await Promise.all(
     [oldFile, historyFile].map((name) => readFile(join(directory, name), "utf8").catch(() => "")),
   )
-  return texts
-    .flatMap(linesIn)
-    .flatMap((line) => (line.kind !== "site-run" && line.at_ms >= from ? [line] : []))
+  const entries: HistoryEntry[] = []
+  for (const text of texts)
+    for await (const lines of inSlices(text.split("\n")))
+      for (const entry of parseLines(lines))
+        if (entry.kind !== "site-run" && entry.at_ms >= from) entries.push(entry)
+  return entries
 }
 
 /** Skips lines that a crash truncated or that a later version wrote. */
-function linesIn(text: string): readonly (HistoryEntry | SiteRun)[] {
-  return text.split("\n").flatMap((line) => {
+function parseLines(lines: readonly string[]): readonly (HistoryEntry | SiteRun)[] {
+  return lines.flatMap((line) => {
     try {
       const entry: HistoryEntry | SiteRun = JSON.parse(line)
       return ["event", "change", "command", "site-run"].includes(entry.kind)

@@ -1,7 +1,7 @@
 /** The history of a node: files that are written in order, stay small, and are read again by the next agent. */
 import { appendFileSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs"
 import { join } from "node:path"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, vi } from "vitest"
 import { answerTo } from "../../../node-agent/control/history/answers.ts"
 import { History, historyFile, readHistory } from "../../../node-agent/control/history/history.ts"
 import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
@@ -170,4 +170,21 @@ describe("[LN13] a question of another node", () => {
     expect(await ask([])).toHaveProperty("error")
     expect(await ask(["--config"])).toHaveProperty("error")
   })
+})
+
+it("other work runs while a long history is parsed", async () => {
+  const directory = temporaryDirectory()
+  const entries = Array.from({ length: 5_001 }, (_, at_ms) => ({ at_ms, kind: "change" }))
+  appendFileSync(join(directory, historyFile), entries.map((entry) => JSON.stringify(entry)).join("\n"))
+  const parse = vi.spyOn(JSON, "parse")
+  const progress = new Set<number>()
+  let turn = setImmediate(function note() {
+    progress.add(parse.mock.calls.length)
+    turn = setImmediate(note)
+  })
+  const read = await readHistory(directory, wallTime(0))
+  clearImmediate(turn)
+  parse.mockRestore()
+  expect(read).toEqual(entries)
+  expect(progress.size).toBeGreaterThan(5)
 })

@@ -1,5 +1,7 @@
 import { existsSync, rmSync } from "node:fs"
+import { get, type IncomingMessage } from "node:http"
 import { join } from "node:path"
+import { json } from "node:stream/consumers"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { fetchStatus } from "../../../../node-agent/cli/agent-client.ts"
 import { parseCommand } from "../../../../node-agent/control/api/command-schema.ts"
@@ -152,4 +154,20 @@ describe("an operator's command", () => {
   ])("is refused if it is not a command: %s", (text) => {
     expect(parseCommand(text)).toBeUndefined()
   })
+})
+
+it.each([0, 500, 1_201])("a history of %i entries is answered whole", async (length) => {
+  const api = new LocalApi(
+    () => undefined,
+    () => undefined,
+  )
+  onTestFinished(() => api.close())
+  const entries = Array.from({ length }, (_, at_ms) => ({ at_ms }))
+  api.historySince = async () => entries as never
+  const socketPath = apiSocketPath(temporaryDirectory())
+  await api.listen(socketPath)
+  const response = await new Promise<IncomingMessage>((resolve) =>
+    get({ socketPath, path: "/v1/history" }, resolve),
+  )
+  expect(await json(response)).toEqual({ entries })
 })
