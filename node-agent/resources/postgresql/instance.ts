@@ -74,6 +74,8 @@ export interface ServerNetwork {
 export interface InstanceOptions {
   readonly config: Omit<PostgresqlResource, "kind" | "name" | "monitorInterval">
   readonly network: ServerNetwork
+  /** The name of the service, for advice. */
+  readonly service?: string
   /** Writes a line to the log. */
   readonly printed: (text: string) => void
 }
@@ -129,7 +131,8 @@ export class Instance {
   constructor(options: InstanceOptions) {
     this.options = options
     this.data = options.config.data
-    this.wal = new LocalWal(this.data)
+    const reinit = options.service && `quorumbeat service reinit ${options.service} ${options.network.node}`
+    this.wal = new LocalWal(this.data, reinit)
     this.lockedLogins = new LockedLogins(this.data)
   }
 

@@ -87,7 +87,7 @@ export class PostgresqlReplica implements ReplicaResource {
       },
     }
     this.#context = context
-    this.#instance = new Instance({ config, network, printed: context.log })
+    this.#instance = new Instance({ config, network, service: context.service, printed: context.log })
     this.#check = new RoleCheck(this.#instance)
     this.#consumers = new Consumers(this.#instance)
     this.#adoption = new Adoption(this.#instance)

@@ -23,10 +23,13 @@ export interface WalOnDisk {
 
 export class LocalWal {
   readonly #data: string
+  readonly #remedy: string
   /** How far the WAL of the running server was found intact. An interrupted search continues there. */
   #intact: { readonly server: string; readonly end: number } | undefined
 
-  constructor(data: string) {
+  /** `reinit` is the command that copies the data again. */
+  constructor(data: string, reinit?: string) {
+    this.#remedy = reinit === undefined ? "" : `; to copy the data again: ${reinit}`
     this.#data = data
   }
 
@@ -47,9 +50,7 @@ export class LocalWal {
     let end = Math.max(known, control.checkpoint)
     let next = recordAt(end)
     if (next === undefined && known < end)
-      throw new Error(
-        `the WAL has no checkpoint record at ${formatPosition(end)}; to copy the data again: quorumbeat service reinit SERVICE NODE`,
-      )
+      throw new Error(`the WAL has no checkpoint record at ${formatPosition(end)}${this.#remedy}`)
     // What is left in a recycled page can look like a record, but does not point to the one before it.
     if (next !== undefined && end > control.checkpoint && recordAt(next.previous)?.end !== end)
       next = undefined
