@@ -10,7 +10,8 @@ const staleStatus = 77
 
 export const guard = command("guard", {
   summary: "run a command only if its epoch is current",
-  about: `Runs COMMAND only if no higher epoch has acted on a shared resource. A node that was frozen and resumes later therefore
+  about: `Runs COMMAND only if no node with a higher epoch (fencing token) has used a shared resource.
+A node that was frozen and resumes later therefore
 cannot change what another node has taken over. FILE holds the highest epoch seen. Put it on the storage that
 COMMAND changes, shared by all nodes. FILE.lock in the same directory is used as a lock (flock).
 

@@ -17,7 +17,7 @@ const cannotTell = 255
 
 export const holds = command("holds", {
   summary: "test whether this node holds a service",
-  about: `Exits with 0 if this node holds the lease of SERVICE now. No two nodes do at the same time. Use it to run a cron job or a
+  about: `Exits with 0 if this node holds the lease of SERVICE now. Only one node can hold it at a time. Use it to run a cron job or a
 systemd timer on one node only. Any user may run it. It reads the lease file, and prints only errors.
 
 A job that has started is not stopped when the node loses the lease. A takeover can skip or repeat a run.`,

@@ -13,8 +13,8 @@ import { aligned } from "./table.ts"
 
 export const simulate = command("simulate", {
   summary: "show what a cluster does when parts of it fail",
-  about: `Shows what a cluster does when parts of it fail permanently. It runs the configuration in virtual time, with the core
-and the witness of this program. For each service it prints the node that runs it afterwards, and the longest
+  about: `Shows what a cluster does when parts of it fail permanently. It runs the configuration in virtual time, with the same code
+as the real agents and witness. For each service it prints the node that runs it afterwards, and the longest
 downtime.`,
   words: ["FILE"],
   options: {

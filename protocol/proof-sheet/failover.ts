@@ -38,6 +38,8 @@ export interface FaultBound {
   readonly outcome: string
   /** The service keeps its node. */
   readonly stays?: true
+  /** The end of `outcome` that warns of a restart instead of a pause. `worst` does not cover the restart. */
+  readonly restartRisk?: string
   /** The timing that bounds the stop that `outcome` announces. */
   readonly stopsWithin?: { readonly key: string; readonly time: Millis }
   /** The maximum downtime; `undefined` if the service stays down until something is repaired. */
@@ -196,6 +198,7 @@ function bystanderDies(
     fault,
     stays: true,
     outcome: `, and may pause${restart}`,
+    restartRisk: restart,
     worst: millis(pause),
     figures: pauseFigures,
   }

@@ -30,7 +30,7 @@ export const doctor = command("doctor", {
   about: `Checks this machine and its cluster for problems that delay heartbeats, lose frames or endanger the next failover. It
   prints the findings, worst first, each with why it matters and how to fix it, and counts the checks that passed.
   A check that could not tell is shown as UNKNOWN. Checks that do not apply
-  are skipped. Run it as root, or it sees less. On a Corosync node it checks the third vote.`,
+  are skipped. Some checks need root. On a Corosync node it checks the third vote.`,
   options: {
     "before-join": { about: "the machine is not a node yet: check all its network interfaces" },
     all: {

@@ -14,7 +14,7 @@ export const history = command("history", {
   about: `Shows what happened in the cluster, in chronological order. Queries the agents of all nodes through the ring. Each agent
   keeps its history for weeks. The names in brackets show who recorded an entry. The times of a node whose clock differs are corrected.
 
-Also queries the witness if its credential is saved or given. On a computer that is no node, queries only the witness.`,
+Also queries the witness if its credential is saved or given. On a computer that is not a node, queries only the witness.`,
   options: {
     since: {
       value: "TIME",

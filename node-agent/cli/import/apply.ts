@@ -29,7 +29,7 @@ export const applyDraft = action({
   summary: "cut over: add the services of a draft to the running cluster",
   changes: true,
   about: `Without --yes, checks that every node can run the services of DRAFT, and changes nothing. Do this while the old cluster
-still runs. Required health checks need --run-checks, which adds them to the cluster until they have a result.
+still runs. To test the required health checks too, add --run-checks, which adds them to the cluster temporarily.
 With --yes, runs these checks too, adds the services, checks and fence devices, and waits until the services run. Stop the old cluster on
 all nodes first: the command refuses while a node runs VRRP, Pacemaker or Heartbeat, or has one of the virtual IPs.
 Repeating it changes nothing.`,

@@ -34,7 +34,7 @@ export const importOptions = {
     multiple: true,
     about:
       "yes or no, or SERVICE=yes or SERVICE=no: whether programs write to anything that another node also " +
-      "uses. With no they need no watchdog. Asked on a terminal, otherwise yes. Can be repeated",
+      "uses. If not, they need no watchdog. Asked on a terminal; elsewhere the default is yes. Can be repeated",
   },
   output: { value: "FILE", short: "o", default: "draft.toml", about: "draft to write" },
   force: { about: "overwrite the draft if it exists" },

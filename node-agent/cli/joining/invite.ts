@@ -93,7 +93,7 @@ If an agent is running here, the node is added to the running cluster. Otherwise
     },
     yes: {
       about:
-        "with --replace: confirm that the lost machine is off; with --site: that a similar name is no typo",
+        "with --replace: confirm that the lost machine is off; with --site: create the site even if another has a similar name",
     },
     "token-file": {
       value: "FILE",

@@ -49,12 +49,13 @@ export const addService = action({
   summary: "add a virtual IP, a systemd unit or PostgreSQL to the running cluster",
   changes: true,
   about: `Adds a service to the running cluster, after checking that every node can run it. If its units write nothing that
-another node uses, a lost node's virtual IP is blocked in its own kernel (the gate). Otherwise a watchdog resets a node
-that cannot stop them, unless every node has a fence device. Repeating the command changes nothing.
+another node uses, it is fenced by the gate: the kernel of a lost node blocks the virtual IP. Otherwise it is fenced
+by fence devices if every node has one, or else by a watchdog. Repeating the command changes nothing.
 
 With --data, a directory is mirrored between two nodes, and follows the service. --compose does the same for the
 volumes of a Compose stack. The command names other data that
-would stay behind in a failover. If the first start fails, it removes the service, and starts what ran before.
+would stay behind in a failover. If the first start fails, the command removes the service,
+and restarts the programs that it had stopped.
 
 \`quorumbeat service add ip ADDRESS [NAME]\` adds a virtual IP alone.`,
   words: ["NAME", "[ADDRESS]", "[NAME]"],

@@ -31,8 +31,9 @@ import { removeService } from "./services.ts"
 import { movingAlong } from "./target-site.ts"
 import { testWatchdog } from "./test-watchdog.ts"
 
-const lastingOrders = `A stop, mode, move, standby or maintenance holds until you change it, also after a restart of all agents and at other sites.
-The command works on any node. It returns when all nodes have stored it, or names those that have not.`
+const lastingOrders = `Your order (stop, auto, manual, move, standby or maintenance) applies until you change it, even at other sites and
+after a restart of all agents.
+The command works on any node. It returns when all nodes have stored the order, or names those that have not.`
 
 type OnService = Exclude<
   Extract<OperatorCommand, { service: ServiceName }>,
@@ -58,8 +59,8 @@ export const service = command("service", {
     manual: onService("service-manual", "leave the service alone until an operator starts or stops it"),
     cleanup: coreAction({
       summary: "clear the service's failures and try again",
-      about: `Clears the service's failures and tries again. On a node where a command without a monitor has failed to stop, this
-also confirms that it has stopped, and another node may then start it. Make sure of that first.`,
+      about: `Clears the service's failures and tries again. If a command resource without a monitor has failed to stop on this node,
+first make sure that its program has ended, because another node may start the service after the cleanup.`,
       words: ["SERVICE"],
       command: ([name]) => ({ kind: "service-cleanup", service: serviceName(name) }),
     }),
@@ -263,8 +264,8 @@ export const fence = command("fence", {
   about: `Tells the cluster that a node no longer runs any service, because it is powered off or because you have seen that its
 services are stopped. Services that wait for the node to be fenced then fail over.`,
   notes: `The cluster cannot check this. If the node still runs its services, they run twice (split brain). A confirmation expires with
-the current membership: if a node joins or leaves before the failover, confirm again. It covers neither a later start of
-the node's agent nor a later grant of the ticket.`,
+the current membership: if a node joins or leaves before the failover, confirm again. Confirm again, too, if the node's
+agent has started or the ticket has been granted again since.`,
   actions: {
     confirm: coreAction({
       summary: "confirm that the node runs no services",

@@ -14,7 +14,7 @@ const witnessName = "@witness"
 
 export const quorum = command("quorum", {
   summary: "run the services without a quorum, in an emergency",
-  about: `Lets this node and its membership run the services although too many voters are gone, for example the other node and the
+  about: `Lets this node and the nodes that it reaches run the services although too many voters are gone, for example the other node and the
 witness. You assert that all absent nodes are powered off. The forced quorum ends when enough voters are back.`,
   notes: `The cluster cannot check your assertion. If an absent node is running, services run twice (split brain). The forced quorum also
 ends when this node or its agent restarts. A database stays down until you run quorumbeat service accept-loss.`,

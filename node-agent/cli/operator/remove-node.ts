@@ -44,13 +44,13 @@ const moveTimeout = 300_000
 
 export const removeNode = action({
   summary: "move the node's services away, stop its agent, and remove it from the cluster",
-  about: `Removes a node from the running cluster. Run it on any other node. If NODE is running, its services
+  about: `Removes a node from the running cluster. Run the command on another node. If NODE is running, its services
 move first, and then its agent stops. Tie-breakers, votes, fence devices and the \`nodes\` of services are adjusted.
 
 If NODE is down and may still run a service, make sure that its machine is off, and add --is-off. The command can be
 interrupted and repeated, and changes nothing if the cluster has no such node.
 
-Removing the last node with --keep-services ends the cluster. It is deleted at the witness, and the agent exits
+Removing the last node with --keep-services ends the cluster. The witness deletes the cluster, and the agent exits
 without stopping anything.`,
   changes: true,
   words: ["NODE"],

@@ -133,7 +133,7 @@ client certificates, put their CA there as client-ca.pem.`,
       summary: "give the cluster the witness's vote; run it on one node while all are online",
       changes: true,
       about: `Checks Corosync's options and votes, registers the cluster, and reaches the other nodes as root over SSH. Each
-node posts to the witness once, and checks its route and name servers. The quorum device is added last.
+node sends the witness a test request, and checks its route and name servers. The quorum device is added last.
 
 You can interrupt the command and repeat it, also to set up a node that was added later. Without INVITATION it uses
 the saved witness, and with - it reads the invitation from standard input.`,

@@ -20,7 +20,7 @@ import { leadMaxMs, relatedTo } from "./related.ts"
 
 export const report = command("report", {
   summary: "write a report about an incident",
-  about: `Prints a report about an incident as Markdown: how long each service was away and why, the related entries of the history,
+  about: `Prints a report about an incident as Markdown: how long each service was down and why, the related entries of the history,
 which alerts were sent, and why others were not. INCIDENT is its id, as \`quorumbeat alerts list\` shows it.`,
   words: ["INCIDENT"],
   options: sourceOptions,

@@ -7,7 +7,7 @@ import { confirmation, confirmed, coreAction, hasTerminal } from "../operator/ac
 
 export const accept = coreAction({
   summary: "make the cluster trust the current witness after it was restored or set up again",
-  about: `First make sure that the old witness is no longer running, and that each node that this one does not reach is off or has
+  about: `First make sure that the old witness is no longer running, and that every unreachable node is off or has
 the same configuration version. Otherwise services may run twice.`,
   options: confirmation,
   async command(_, status, { yes }) {

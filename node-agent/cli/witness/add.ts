@@ -32,7 +32,7 @@ export const add = action({
   about: `Shows the change that adds the witness and removes the tie-breakers. With --yes, registers the cluster, saves its
 credential on this node, applies the change and makes the nodes trust the witness. Services keep running.
   With --replace, every site needs a majority without the witness, and the cluster is then deleted at the old witness.
-That one need not answer if the cluster has one site and all its nodes are up.`,
+The old witness need not answer if the cluster has one site and all its nodes are up.`,
   words: ["INVITATION"],
   options: {
     yes: { about: "make the change" },

@@ -17,7 +17,7 @@ export const invitationActions = {
     summary: "print an invitation, with which one cluster can use the witness",
     about: `Prints an invitation: one word with the witness's URL and key, and a secret. It works once: the first machine that
 uses it gets an admin credential for one cluster at the witness. It grants nothing on the nodes. With CLUSTER, it is valid only
-for that name, and also if the cluster exists.`,
+for the cluster of that name, which may already be registered.`,
     words: ["[CLUSTER]"],
     options: {
       days: { value: "N", range: [1, 365], default: "7", about: "time until it expires, unless it is used" },

@@ -51,7 +51,7 @@ must be the same on every node. If the file has errors, the command prints them 
   options: {
     all: {
       about:
-        "also print the proof sheet: every inequality with its numbers, the votes, how each time adds up, " +
+        "also print the calculations: every timing rule with its numbers, the votes, how each time adds up, " +
         "and what the witness costs",
     },
     resources: {
@@ -247,6 +247,7 @@ function outcomeOf({
   successor,
   isBlocked,
   isRestarted,
+  restartRisk,
 }: FaultBound): string {
   if (isBlocked) return "stops until an operator runs `quorumbeat fence confirm NODE`"
   const plain = `${stays ? "keeps running" : ""}${outcome}${stopsWithin ? ` within ${duration(stopsWithin.time)}` : ""}`
@@ -254,6 +255,7 @@ function outcomeOf({
   const time = duration(worst)
   if (isRestarted) return `restarts within ${time}, on another node if possible`
   if (successor === "node") return `fails over to another node within ${time}`
+  if (restartRisk) return `keeps running, and may pause for up to ${time}${restartRisk}`
   return successor === "site" ? `${plain}, within ${time}` : `${plain} for up to ${time}`
 }
 
