@@ -4,6 +4,7 @@ import { loadAnyState, replaceState } from "../../node-agent/host/files/state.ts
 import { epoch, incarnation } from "../../protocol/units.ts"
 import type { NodeLayout } from "../support/cluster/layout.ts"
 import { now } from "../support/cluster/waiting.ts"
+import { withLongerUptime } from "../support/runner/own-machine.ts"
 
 /** The exponents. 2^38 ms are 8.7 years, and the lowest 32 bits of the uptime wrap there too. */
 export const powers = { uptime: 38, incarnation: 31, ringSequence: 32, quorumEpoch: 30, ticketEpoch: 31 }
@@ -14,7 +15,7 @@ const uptimeLeft = 150_000
 /** The command prefix for a course. All machines share one time namespace, because the checks compare their times. */
 export function withAgedClocks(): readonly string[] {
   const seconds = Math.round((2 ** powers.uptime - uptimeLeft - now()) / 1_000)
-  return ["unshare", "--time", `--monotonic=${seconds}`, `--boottime=${seconds}`]
+  return withLongerUptime(seconds)
 }
 
 /** Call this before the node's first start. */

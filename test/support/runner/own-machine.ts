@@ -39,6 +39,11 @@ const isolated = [...unshare, "bash", "--norc", "-c", prepare, "own-machine"]
 /** The command prefix that runs a program on a machine of its own, where it may create network namespaces. */
 export const throughOwnMachine = ["sh", "-c", 'mkdir -p /run/netns; exec "$@"', "sh", ...isolated]
 
+/** Put this before `throughOwnMachine` to add seconds to the uptime of that machine. */
+export function withLongerUptime(seconds: number): readonly string[] {
+  return ["unshare", "--time", `--monotonic=${seconds}`, `--boottime=${seconds}`]
+}
+
 /** Runs Node with these arguments on a machine of its own, and returns its exit status. */
 export function runOnOwnMachine(parameters: readonly string[]): number {
   const [program = "", ...before] = throughOwnMachine
