@@ -17,7 +17,7 @@ export interface Need {
   readonly tests: readonly string[]
 }
 
-const databaseUpgrades = ["database-upgrade", "database-upgrade-pairs"]
+const databaseUpgrades = ["database-upgrade", "database-upgrade-pairs", "whole-cluster"]
 
 const withHealthPorts = ["load-balancer", "patroni-haproxy", "patroni-answers"]
 

@@ -10,6 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { expect, onTestFinished } from "vitest"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { commandLine, run } from "../../support/cluster/child.ts"
+import type { Cluster } from "../../support/cluster/cluster.ts"
 import { lastWords } from "../../support/cluster/last-words.ts"
 import { now, pace, waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
@@ -41,7 +42,11 @@ interface Parts {
 }
 
 /** For the current test. Agents and witness run `release`, and the primary is at site `a`. */
-export async function startReleased(release: string, nodesPerSite: number): Promise<DatabaseUpgrade> {
+export async function startReleased(
+  release: string,
+  nodesPerSite: number,
+  equip?: (cluster: Cluster) => void,
+): Promise<DatabaseUpgrade> {
   const workplace = await createWorkplace("database-upgrade")
   const { directory } = workplace
   // The user of PostgreSQL cannot enter the folder of the test run.
@@ -60,6 +65,7 @@ export async function startReleased(release: string, nodesPerSite: number): Prom
   const database = await QuorumbeatDatabase.prepare({
     ...{ machines, directory, program: release, hasWitness: true, settings, segmentMegabytes: 1 },
     ...{ profile: "industrial", timings: { ...quickSites, lease_ms: 1_500 } },
+    equip,
   })
   onTestFinished(async ({ task }) => {
     if (task.result?.state === "fail") process.stdout.write(`${await lastWords(database.cluster.agents)}\n`)
@@ -94,6 +100,20 @@ class DatabaseUpgrade {
 
   constructor(parts: Parts) {
     this.#parts = parts
+  }
+
+  get cluster(): Cluster {
+    return this.#parts.database.cluster
+  }
+
+  get programs(): Parts["programs"] {
+    return this.#parts.programs
+  }
+
+  /** After a failover, while the old primary is still off. */
+  async expectWritesOn(node: string): Promise<void> {
+    expect(await this.#writesAt(this.#siteOf(node))).toBe(node)
+    await this.#expectAllWrites(node, `the failover to ${node}`)
   }
 
   /** On one node after the other, as the package does it. */

@@ -35,6 +35,8 @@ export interface DatabasePlan {
   readonly serviceKeys?: ServicePlan["keys"]
   /** Resources that start after the server, and before its address. */
   readonly resources?: ServicePlan["resources"]
+  /** Changes the cluster's files before the witness gets them. */
+  readonly equip?: ((cluster: Cluster) => void) | undefined
   /** Size of a WAL segment. Each promotion starts a new one. */
   readonly segmentMegabytes?: number
   /** The programs of another version than Debian's. */
@@ -70,6 +72,7 @@ export class QuorumbeatDatabase {
         join(machine.folder("configuration"), `${versionOf(plan.binDir)}/main/pg_hba.conf`),
         "host all all 10.98.0.0/16 trust\n",
       )
+    plan.equip?.(cluster)
     cluster.witness.install(plan.witnessProgram ?? program)
     await cluster.startWitness()
     return new QuorumbeatDatabase(cluster)
