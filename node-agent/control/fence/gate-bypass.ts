@@ -2,16 +2,24 @@
  * Watches for ways in which a service with `proof = "gate"` could act behind a closed gate (SPEC GB). The
  * other nodes would not wait for such a service to stop, so this node does not run it.
  */
-import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import type { ResourceConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { gatedOf } from "../../../protocol/configuration/kind.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import { leaseFilePath } from "../../host/files/lease.ts"
 import { flowtableNames } from "../../host/kernel/flowtables.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import type { ProcessMarks } from "../../host/programs/service-processes.ts"
-import { findSocketUser, type SocketUser, ungatedSockets } from "../../host/programs/ungated-sockets.ts"
+import { markOf } from "../../host/programs/started-processes.ts"
+import {
+  findSocketUser,
+  ofOtherProcesses,
+  type SocketUser,
+  ungatedSockets,
+} from "../../host/programs/ungated-sockets.ts"
+import { type Delegates, delegatesOf } from "../../resources/delegates.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
 import type { ControlEvent } from "../messages.ts"
+import { readRecord, recordPath } from "../services/sequence/resource-record.ts"
 import { atNextTick } from "../services/ticks.ts"
 
 /** In ms. */
@@ -26,9 +34,22 @@ const checksPerSearch = 60
 const socketNames = { packet: "a packet socket", xdp: "an XDP socket", dhcp: "a DHCP server socket" }
 
 /** What the agent would find after a start, judged by the service's units as they run now (SPEC GB2.4). */
-export function expectedBypass(service: ServiceConfig): Promise<Obstacle | undefined> {
-  // No process has the lease file of this directory, so only the units' control groups are searched.
-  return new GateBypass(service, "/nonexistent", () => undefined).lookOnce()
+export function expectedBypass(
+  service: ServiceConfig,
+  all: readonly ResourceConfig[],
+): Promise<Obstacle | undefined> {
+  // No process has the lease file of this directory, so only units and containers are searched.
+  return new GateBypass(service, {
+    runtimeDirectory: "/nonexistent",
+    emit: () => undefined,
+    nodeResources: () => all,
+  }).lookOnce()
+}
+
+interface BypassOptions {
+  readonly runtimeDirectory: string
+  readonly emit: (event: ControlEvent) => void
+  readonly nodeResources?: () => readonly ResourceConfig[]
 }
 
 export class GateBypass {
@@ -36,7 +57,9 @@ export class GateBypass {
   readonly #marks: ProcessMarks
   /** A flowtable takes only forwarded connections, so it does not affect the port of a database. */
   readonly #isForwardable: boolean
-  readonly #emit: (event: ControlEvent) => void
+  readonly #options: BypassOptions
+  /** Kept while the sockets stay the same, so that an idle node with a DHCP client runs no commands. */
+  #delegates: (Delegates & { readonly sockets: string }) | undefined
   /** Outlasts the stop, because another start would open the socket again. */
   #user: SocketUser | undefined
   #sockets = ""
@@ -47,13 +70,13 @@ export class GateBypass {
   /** The result of the latest check. In maintenance the service keeps running with it. */
   found: Obstacle | undefined
 
-  constructor(service: ServiceConfig, runtimeDirectory: string, emit: (event: ControlEvent) => void) {
+  constructor(service: ServiceConfig, options: BypassOptions) {
     const programs = service.resources.filter((each) => kindOf(each).endsWith === "node")
     this.#service = service
-    this.#emit = emit
+    this.#options = options
     this.#isForwardable = !gatedOf(service, kinds).every((gated) => "port" in gated)
     this.#marks = {
-      leaseFile: leaseFilePath(runtimeDirectory, service.name),
+      leaseFile: leaseFilePath(options.runtimeDirectory, service.name),
       resources: programs.map(({ name }) => name),
       units: programs.flatMap((each) => kindOf(each).software?.(each).units ?? []),
     }
@@ -84,6 +107,7 @@ export class GateBypass {
     this.#round += 1
     this.#cancelNext?.()
     this.found = undefined
+    this.#delegates = undefined
   }
 
   /** Allows another start, after an operator has changed the program's own configuration. */
@@ -103,7 +127,7 @@ export class GateBypass {
     if (obstacle === undefined) return
     const { name: service, resources } = this.#service
     const resource = this.#marks.resources[0] ?? resources[0]?.name ?? ""
-    this.#emit({ kind: "service-died", service, resource, reason: obstacle.detail, obstacle })
+    this.#options.emit({ kind: "service-died", service, resource, reason: obstacle.detail, obstacle })
   }
 
   async #search(): Promise<SocketUser | undefined> {
@@ -115,7 +139,34 @@ export class GateBypass {
     if (this.#unchangedChecks > 0 && this.#unchangedChecks % checksPerSearch !== 1) return this.#user
     const native = await loadNative()
     // Without the C library there is no gate, and the core stops the service.
-    return native.kind === "ok" ? await findSocketUser(native.value, sockets, this.#marks) : undefined
+    if (native.kind !== "ok") return undefined
+    const others = await ofOtherProcesses(sockets)
+    if (others === undefined) return undefined
+    // This search comes first, because systemd or an engine may be slow to answer.
+    const user = await findSocketUser(native.value, others, { ...this.#marks, ...this.#started() })
+    if (user !== undefined) return user
+    const { units, roots } = await this.#delegatesAt(JSON.stringify(others))
+    if (roots.length === 0 && units.every((unit) => this.#marks.units.includes(unit))) return undefined
+    return await findSocketUser(native.value, others, { ...this.#marks, units, roots })
+  }
+
+  #started(): Pick<ProcessMarks, "starts" | "roots"> {
+    const started = this.#marks.resources.flatMap(
+      (name) =>
+        readRecord(recordPath(this.#options.runtimeDirectory, this.#service.name, name)).processes ?? [],
+    )
+    // The agent may descend from a resource, and has then passed its mark on to other programs.
+    const separate = started.filter(({ mark }) => mark !== markOf(process.pid))
+    return { starts: separate.map(({ mark }) => mark), roots: separate.flatMap(({ main }) => main) }
+  }
+
+  async #delegatesAt(sockets: string): Promise<Delegates> {
+    if (this.#delegates?.isComplete && this.#delegates.sockets === sockets) return this.#delegates
+    const { name, resources } = this.#service
+    const programs = resources.filter((resource) => this.#marks.resources.includes(resource.name))
+    const delegates = await delegatesOf(name, programs, this.#options.nodeResources?.() ?? resources)
+    this.#delegates = { ...delegates, sockets }
+    return delegates
   }
 }
 

@@ -81,7 +81,7 @@ export async function checkMachine(
   const fences = (config.fences ?? []).filter(({ name }) => checklist.fences.includes(name))
   const found = await Promise.all([
     ...wanted.map((service) => checkService(config, service, checklist.copies)),
-    ...services.filter((service) => wanted.includes(service)).map(checkGate),
+    ...services.filter((service) => wanted.includes(service)).map((service) => checkGate(service, config)),
     ...services
       .filter((service) => wanted.includes(service))
       .map((service) => checkMirrorPort(config, self, service)),
@@ -124,8 +124,9 @@ export async function checkMachine(
   return [{ level: "problem", subject: "watchdog", text, prevents }, ...found.flat()]
 }
 
-async function checkGate(service: ServiceConfig): Promise<readonly MachineFinding[]> {
-  const bypass = service.proof.kind === "gate" ? await expectedBypass(service) : undefined
+async function checkGate(service: ServiceConfig, config: ClusterConfig): Promise<readonly MachineFinding[]> {
+  const all = [...config.services, ...(config.clones ?? [])].flatMap(({ resources }) => resources)
+  const bypass = service.proof.kind === "gate" ? await expectedBypass(service, all) : undefined
   if (bypass === undefined) return []
   const { name } = service
   return [

@@ -140,8 +140,7 @@ export class ServiceRunner {
       const isDependent = hasCompanions || !isVisible(this.#resources, resource)
       this.#members.push(new VerifiedResource(resource, context, { isDependent, isPrimary }))
     }
-    if ("proof" in service && service.proof.kind === "gate")
-      this.#bypass = new GateBypass(service, options.runtimeDirectory, options.emit)
+    if ("proof" in service && service.proof.kind === "gate") this.#bypass = new GateBypass(service, options)
     this.#required = this.#resources.filter(({ config }) => !isMinor(config))
     this.#minor = new MinorResources({
       ...this.#sequence(this.#members.slice(this.#required.length)),

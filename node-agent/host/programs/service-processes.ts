@@ -5,6 +5,7 @@
  */
 import { readdir, readFile, readlink } from "node:fs/promises"
 import { parseStat } from "./processes.ts"
+import { markOf } from "./started-processes.ts"
 
 /** How the processes of a service are recognized. Their descendants belong to it too. */
 export interface ProcessMarks {
@@ -12,11 +13,16 @@ export interface ProcessMarks {
   readonly leaseFile: string
   readonly resources: readonly string[]
   readonly units: readonly string[]
+  /** The marks of its starts, which a daemon keeps when it clears its environment (SPEC S35.3). */
+  readonly starts?: readonly number[]
+  /** Single processes, such as the first one of a container. */
+  readonly roots?: readonly Pick<Process, "pid" | "startTime">[]
 }
 
 export interface Process {
   readonly pid: number
   readonly parent: number
+  readonly startTime?: string
   readonly name: string
   /** Only the agent's variables, as `name=value`. */
   readonly variables: readonly string[]
@@ -50,14 +56,19 @@ async function readProcesses(): Promise<readonly Process[]> {
 
 export function markedIn(
   all: readonly Process[],
-  { leaseFile, resources, units }: ProcessMarks,
+  { leaseFile, resources, units, starts = [], roots = [] }: ProcessMarks,
 ): ReadonlySet<Process> {
   const isStarted = ({ variables }: Process): boolean =>
     variables.includes(`QUORUMBEAT_LEASE_FILE=${leaseFile}`) &&
     resources.some((name) => variables.includes(`QUORUMBEAT_RESOURCE=${name}`)) &&
     !variables.includes("QUORUMBEAT_ACTION=monitor")
+  const isKnown = ({ pid, startTime }: Process): boolean =>
+    roots.some((root) => root.pid === pid && root.startTime === startTime) ||
+    (starts.length > 0 && starts.includes(markOf(pid) ?? 0))
   const marked = new Set(
-    all.filter((each) => isStarted(each) || units.some((unit) => each.groups.includes(unit))),
+    all.filter(
+      (each) => isStarted(each) || isKnown(each) || units.some((unit) => each.groups.includes(unit)),
+    ),
   )
   // The loop also visits the processes that it adds.
   for (const { pid } of marked) for (const each of all) if (each.parent === pid) marked.add(each)

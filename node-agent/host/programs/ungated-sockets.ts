@@ -44,18 +44,22 @@ function rowsOf(table: string): readonly (readonly string[])[] {
   return lines.slice(1, -1).map((line) => line.trim().split(/ +/))
 }
 
+/** Leaves out this process's sockets. Returns `undefined` if no others exist. */
+export async function ofOtherProcesses(sockets: UngatedSockets): Promise<UngatedSockets | undefined> {
+  const own = new Set((await socketsOf(process.pid)).values())
+  const packet = sockets.packet.filter((inode) => !own.has(inode))
+  return sockets.xdp + sockets.dhcp.length + packet.length === 0 ? undefined : { ...sockets, packet }
+}
+
 export async function findSocketUser(
   native: Native,
   sockets: UngatedSockets,
   marks: ProcessMarks,
 ): Promise<SocketUser | undefined> {
-  const own = new Set((await socketsOf(process.pid)).values())
-  if (sockets.xdp + sockets.dhcp.length === 0 && sockets.packet.every((inode) => own.has(inode)))
-    return undefined
   for (const { pid, name: program } of markedIn(await listProcesses(), marks)) {
     if (announcers.includes(program)) continue
     for (const [path, inode] of await socketsOf(pid)) {
-      if (sockets.packet.includes(inode) && !own.has(inode)) return { program, socket: "packet" }
+      if (sockets.packet.includes(inode)) return { program, socket: "packet" }
       if (sockets.dhcp.includes(inode)) return { program, socket: "dhcp" }
       if (sockets.xdp > 0 && isXdp(native, path)) return { program, socket: "xdp" }
     }

@@ -16,17 +16,48 @@ if ($name eq "dhcp") { socket(S, 2, 2, 0) and bind(S, pack("S n x12", 2, 67)) or
 else { socket(S, $name eq "xdp" ? 44 : 17, 3, 0) or die $! }
 sleep;`
 
-const daemon = (name: string): Keys => ({
+const daemon = (name: string, prefix = ""): Keys => ({
   kind: "command",
-  start: ["/bin/sh", "-c", `setsid perl /run/server ${name} >/dev/null 2>&1 & echo $! >/run/${name}.pid`],
+  start: [
+    "/bin/sh",
+    "-c",
+    `${prefix} setsid perl /run/server ${name} >/dev/null 2>&1 & echo $! >/run/${name}.pid`,
+  ],
   stop: ["/bin/sh", "-c", `kill $(cat /run/${name}.pid); rm -f /run/${name}.pid`],
 })
+
+/** Like Docker, it runs a container outside the caller's processes. The container `lldpd` is the node's own. */
+const engine = `#!/bin/sh
+describe() { echo "{\\"Name\\":\\"/$1\\",\\"Config\\":{},\\"State\\":{\\"Pid\\":$(systemctl show -P MainPID raw@$1)}}"; }
+case $1 in
+  start | stop) systemctl $1 raw@$2 ;;
+  ps) echo 1 2 3 ;;
+  container) echo "[$(describe container),$(describe wrapped),$(describe lldpd)]" ;;
+esac`
+
+const oneshot = "[Service]\nType=oneshot\nRemainAfterExit=yes"
+const units = {
+  raw: "[Service]\nExecStart=/usr/bin/perl /run/server unit",
+  "raw@": "[Service]\nExecStart=/usr/bin/perl /run/server %i",
+  group: `Wants=member.service raw@lldpd.service\n${oneshot}\nExecStart=/bin/true`,
+  member: "PartOf=group.service\n[Service]\nExecStart=/usr/bin/perl /run/server member",
+  wrapped: `${oneshot}\nExecStart=/usr/local/bin/docker start wrapped\nExecStop=/usr/local/bin/docker stop wrapped`,
+}
+const container = (verb: string) => ["/usr/local/bin/docker", verb, "container"]
 
 const cases = [
   { name: "packet", resource: daemon("packet"), socket: "a packet socket" },
   { name: "xdp", resource: daemon("xdp"), socket: "an XDP socket" },
   { name: "dhcp", resource: daemon("dhcp"), socket: "a DHCP server socket" },
   { name: "unit", resource: { kind: "systemd", unit: "raw.service" }, socket: "a packet socket" },
+  { name: "bare", resource: daemon("bare", "env -i"), socket: "a packet socket" },
+  { name: "member", resource: { kind: "systemd", unit: "group.service" }, socket: "a packet socket" },
+  { name: "wrapped", resource: { kind: "systemd", unit: "wrapped.service" }, socket: "a packet socket" },
+  {
+    name: "container",
+    resource: { kind: "command", start: container("start"), stop: container("stop") },
+    socket: "a packet socket",
+  },
 ]
 
 const lab = useLab({
@@ -35,7 +66,7 @@ const lab = useLab({
   hasWitness: false,
   machines: {
     sites,
-    overlays: { "/run": ["*"] },
+    overlays: { "/run": ["*"], "/usr/local/bin": ["docker"] },
     setup: `printf '%s\\n' '${server}' >/run/server; mount -t cgroup2 none /sys/fs/cgroup`,
   },
   services: [...cases, { name: "plain", resource: daemon("plain") }].map(
@@ -49,14 +80,19 @@ const lab = useLab({
     }),
   ),
   companions: async ({ machines }) => {
-    const unit = "[Unit]\nDefaultDependencies=no\n[Service]\nExecStart=/usr/bin/perl /run/server unit"
     for (const machine of ["n1", "n2"].map((name) => machines.of(name))) {
       await machine.turnOn()
       await startSystemd(machine)
+      const write = (path: string, text: string) =>
+        machine.run("sh", "-c", 'printf "%s\\n" "$1" >$0', path, text)
+      for (const [name, text] of Object.entries(units))
+        write(`/run/units/${name}.service`, `[Unit]\nDefaultDependencies=no\n${text}`)
+      write("/usr/local/bin/docker", engine)
+      machine.run("chmod", "+x", "/usr/local/bin/docker")
       machine.run(
         "sh",
         "-ec",
-        `echo '${unit}' >/run/units/raw.service; systemctl daemon-reload; touch /run/unrelated.open`,
+        "touch /run/unrelated.open /run/lldpd.open; systemctl daemon-reload; systemctl start raw@lldpd",
       )
       machine.start("unrelated", ["perl", "/run/server", "unrelated"])
     }

@@ -10,7 +10,7 @@ import {
   mountPointOf,
   sharedMounts,
 } from "../../../node-agent/resources/systemd/data/paths.ts"
-import { volumesOf } from "../../../node-agent/resources/systemd/data/volumes.ts"
+import { containerPidsOf, volumesOf } from "../../../node-agent/resources/systemd/data/volumes.ts"
 import { temporaryDirectory } from "../control/fixtures.ts"
 
 it("[SU11] logs, caches and pid files are not data", () => {
@@ -91,4 +91,19 @@ it.each([
   expect(await volumesOf({ unit: "a.service", words: line.split(" "), directory, pids: [] }, engine)).toEqual(
     volumes,
   )
+})
+
+it.each([
+  ["docker start -a web", [1]],
+  ["docker run --name web --volumes-from lldpd nginx", [1]],
+  ["docker run nginx", [1]],
+  ["docker run debian", []],
+  ["docker exec lldpd true", []],
+])("[GB2] `%s` starts the containers %j", async (line, pids) => {
+  const containers = Object.entries({ old: "nginx", web: "nginx", lldpd: "debian", job: "debian" }).map(
+    ([name, Image], Pid) => ({ Name: `/${name}`, State: { Pid }, Config: { Image } }),
+  )
+  const run = async (...words: readonly string[]) => (words[1] === "ps" ? "1" : JSON.stringify(containers))
+  const traces = { unit: "a.service", words: line.split(" "), directory: "/", pids: [] }
+  expect(await containerPidsOf(traces, run)).toEqual(pids)
 })

@@ -107,7 +107,7 @@ async function* dataVolumes(traces: UnitTraces, isWanted: PathFilter): AsyncGene
 }
 
 /** These properties are not in `Unit`, which each monitor reads. */
-async function settingsOf(unit: string) {
+export async function settingsOf(unit: string) {
   const properties = "StateDirectory,ReadWritePaths,WorkingDirectory,User,ExecStart"
   const lines = (await systemctl("show", `--property=${properties}`, "--", unit)).split("\n")
   const read = (key: string): string =>

@@ -1,4 +1,4 @@
-/** Asks a container engine for the writable volumes of the containers that a unit has started. */
+/** Asks a container engine for the containers that a unit has started, and for their writable volumes. */
 import { basename, resolve } from "node:path"
 import * as v from "valibot"
 import { millis } from "../../../../protocol/units.ts"
@@ -17,7 +17,7 @@ export interface UnitTraces {
 const containersSchema = v.array(
   v.object({
     Name: v.string(),
-    State: v.nullish(v.object({ ConmonPid: v.optional(v.number()) })),
+    State: v.nullish(v.object({ Pid: v.optional(v.number()), ConmonPid: v.optional(v.number()) })),
     Config: v.object({ Image: v.nullish(v.string()), Labels: v.nullish(v.record(v.string(), v.string())) }),
     Mounts: v.nullish(
       v.array(v.object({ Source: v.optional(v.string(), ""), Destination: v.string(), RW: v.boolean() })),
@@ -35,6 +35,27 @@ async function runEngine(...program: readonly string[]): Promise<string> {
 
 /** Paths on this machine. Rejects if the engine does not answer. */
 export async function volumesOf(traces: UnitTraces, run = runEngine): Promise<readonly string[]> {
+  return (await containersOf(traces, run))
+    .flatMap(({ Mounts }) => Mounts ?? [])
+    .filter(({ RW, Destination }) => RW && mayBeData(Destination))
+    .map(({ Source }) => Source)
+}
+
+/**
+ * The first process of each container that the command lines start. A finding stops the service, so a
+ * container that they only mention does not count, nor does one of several from the same image.
+ */
+export async function containerPidsOf(traces: UnitTraces, run = runEngine): Promise<readonly number[]> {
+  const { words } = traces
+  if (!words.some((word) => /^(run|up|(re)?start)$/.test(word))) return []
+  const running = (await containersOf(traces, run)).filter(({ State }) => State?.Pid)
+  const names = words.filter((_, index) => words[index - 1] === "--name")
+  const isStarted = ({ Name }: Container): boolean =>
+    !words.includes("run") || (names.length > 0 ? names.includes(basename(Name)) : running.length === 1)
+  return running.filter(isStarted).flatMap(({ State }) => State?.Pid ?? [])
+}
+
+async function containersOf(traces: UnitTraces, run: typeof runEngine): Promise<readonly Container[]> {
   const programs = traces.words.map((word) => (word === "conmon" ? "podman" : basename(word)))
   const engine = ["podman", "docker", "nerdctl"].find(
     (name) => programs.includes(name) || programs.includes(`${name}-compose`),
@@ -46,11 +67,7 @@ export async function volumesOf(traces: UnitTraces, run = runEngine): Promise<re
     const json = await run(engine, "container", "inspect", ...ids.splice(0, batchSize))
     containers.push(...v.parse(containersSchema, JSON.parse(json)))
   }
-  return containers
-    .filter((container) => belongsTo(container, traces))
-    .flatMap(({ Mounts }) => Mounts ?? [])
-    .filter(({ RW, Destination }) => RW && mayBeData(Destination))
-    .map(({ Source }) => Source)
+  return containers.filter((container) => belongsTo(container, traces))
 }
 
 function belongsTo(
