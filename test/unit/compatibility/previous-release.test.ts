@@ -56,7 +56,7 @@ describe("of version 0.2.0", () => {
       .filter((entry) => entry.name.endsWith(".ts"))
       .map((entry) => readFileSync(join(entry.parentPath, entry.name), "utf8"))
       .join()
-    const rare = ["names/rare.txt", "../0.3.0/names/rare.txt"].flatMap(rowsOf)
+    const rare = ["names/rare.txt", "../0.3.0/names/rare.txt", "../0.4.0/names/rare.txt"].flatMap(rowsOf)
     expect(rare.filter(([name = ""]) => !source.includes(name))).toEqual([])
   })
 })
