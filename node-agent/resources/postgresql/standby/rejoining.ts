@@ -48,7 +48,7 @@ export class Rejoining {
       if (!instance.isUnfinished) return await copyAll(attempt, "nothing")
       if (isMarkedRecoverable(instance) && entriesOf(instance.data).length === 0)
         throw new Error(
-          `${instance.data} is empty: mount its disk, or run quorumbeat service reinit ${this.#service} NODE`,
+          `${instance.data} is empty: mount its disk, or run quorumbeat service reinit ${this.#service} ${instance.options.network.node}`,
         )
       // A base backup writes this file last. With it, the data may be sound under a stale mark of 0.3.0.
       if (!existsSync(join(instance.data, "global/pg_control"))) return await copyAll(attempt, "delete-first")
