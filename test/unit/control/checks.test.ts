@@ -171,7 +171,7 @@ test.each([
   [[proxy], { require: ["proxi"] }, "did you mean proxy?"],
   [[proxy], { prefer: ["proxy"], require: ["proxy"] }, "in require too"],
   [[{ name: "proxy" }], {}, "none of run, disk and file"],
-  [[{ ...proxy, disk: "/" }], {}, "found run too"],
+  [[{ ...proxy, disk: "/" }], {}, "found together with run"],
   [[{ name: "job", file: "/stamp" }], {}, "without max_age_s"],
   [[{ ...proxy, full_percent: 80 }], {}, "without disk"],
   [[{ ...proxy, nodes: ["n1"] }], {}, "without watch = true"],
