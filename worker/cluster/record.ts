@@ -10,7 +10,7 @@ import { isSameData } from "../../protocol/canonical.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import { millis } from "../../protocol/units.ts"
 import { sealedLists } from "../../protocol/witness/envelope.ts"
-import { type ClaimId, restTtl } from "../../protocol/witness/lease.ts"
+import { type ClaimId, quorumLease, restTtl } from "../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../portable/alerts/incident.ts"
 import { newEvent } from "../portable/alerts/new-event.ts"
@@ -140,8 +140,8 @@ function decide(
   const before = arbiterState(configuration, { ...record, lastDocuments: screened.lastDocuments })
   const arbitration = arbitrate(before, submissions)
   const current = summaries.filter((_, index) => isNoted(arbitration.inadmissible[index]))
-  const noted = noteAll(configuration, record, current, now)
   const { leases, lastDocuments, forced } = arbitration.state
+  const noted = noteAll(configuration, { ...record, leases }, current, now)
   const { watch, events: silences } = checkSilence(noted.watch, configuration, now)
   const restore = advanceRestore(record.restore, arbitration, summaries, now)
   const mayWrite = sheddingOf(record, now) !== "reserve"
@@ -267,7 +267,8 @@ function noteAll(
   let meter = metered(record.meter, now, {})
   const events: PlacedEvent[] = []
   for (const summary of summaries) {
-    const noted = noteSummary(watch, configuration, summary, now)
+    const votedFor = record.leases[quorumLease(summary.site)]?.grant?.holder
+    const noted = noteSummary(watch, configuration, summary, now, votedFor)
     watch = noted.watch
     const reported = summary.events
       .map((event) => placed(ofNode(event, summary.node), configuration, summary.site))

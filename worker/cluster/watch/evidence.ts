@@ -13,7 +13,12 @@ import { linkNumberIn } from "../../../protocol/released-texts.ts"
 import type { NodeId, SiteId, WallTime } from "../../../protocol/units.ts"
 import type { ReportedVerdict } from "../../../protocol/witness/reported-verdict.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
-import type { Condition, ConditionState, Evidence } from "../../portable/alerts/evidence.ts"
+import {
+  type Condition,
+  type ConditionState,
+  type Evidence,
+  originOf,
+} from "../../portable/alerts/evidence.ts"
 import { nameOfNode } from "../../portable/alerts/places.ts"
 import { withProblems } from "../../portable/alerts/problems.ts"
 import type { WitnessConfiguration } from "../../portable/arbiter/configuration.ts"
@@ -67,7 +72,14 @@ export function evidenceOf(
   ofEvents: Omit<Evidence, "standing">,
 ): Evidence {
   const standing = (condition: Condition): ConditionState => conditionStateOf(condition, watch, configuration)
-  return withProblems({ ...ofEvents, standing }, currentLists(watch, configuration), configuration)
+  const accuserOf: Evidence["accuserOf"] = ({ id, subject, cause }) => {
+    const sender = configuration.nodes.find(({ node }) => node === originOf(id)?.node)
+    const lost = configuration.nodes.find(({ node }) => nameOfNode(configuration, node) === subject)
+    const known = lost && watch.nodes[lost.node]
+    const hasKeptRunning = known?.state === "alive" && cause === `i${known.incarnation}`
+    return sender && hasKeptRunning ? nameOfNode(configuration, sender.node) : undefined
+  }
+  return withProblems({ ...ofEvents, standing, accuserOf }, currentLists(watch, configuration), configuration)
 }
 
 export function conditionStateOf(

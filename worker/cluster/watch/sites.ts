@@ -21,6 +21,7 @@ import {
   type SiteId,
   type WallTime,
 } from "../../../protocol/units.ts"
+import type { LeaseHolder } from "../../../protocol/witness/lease.ts"
 import type { PeerState, Summary } from "../../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../../portable/alerts/incident.ts"
 import { newEvent } from "../../portable/alerts/new-event.ts"
@@ -97,17 +98,18 @@ export function recalled(watch: Watch): Watch {
   return { ...watch, sites: Object.fromEntries(sites) }
 }
 
-/** Applies a verified summary, which must be its node's latest. */
+/** Applies a verified summary, which must be its node's latest. `votedFor` has the site's quorum lease. */
 export function noteSummary(
   watch: Watch,
   configuration: WitnessConfiguration,
   summary: Summary,
   now: WallTime,
+  votedFor?: LeaseHolder,
 ): Watched {
   const known = watch.sites[summary.site]
   const { sites: others, events } = noteHeard(watch, summary, now)
   if (known?.kind === "silent") events.push(siteBack(summary.site, known.at, now))
-  const isReporting = isReporter(watch, configuration, summary, now)
+  const isReporting = isReporter(watch, configuration, summary, now, votedFor)
   const { voice, events: quorumEvents } = noteQuorum(known?.voice, configuration, summary, now)
   const { members, events: memberEvents } = noteMembers(watch, configuration, summary, now)
   events.push(...quorumEvents, ...memberEvents)
@@ -245,6 +247,7 @@ function isReporter(
   configuration: WitnessConfiguration,
   summary: Summary,
   now: WallTime,
+  votedFor: LeaseHolder | undefined,
 ): boolean {
   const { site, view } = summary
   if (view === undefined) return false
@@ -252,9 +255,14 @@ function isReporter(
   if (known === undefined) return true
   const hasQuorum = reportsQuorum(summary)
   const isOtherHalf = view.members.every((member) => nodes[member]?.state !== "alive")
+  const isSpeakerRecent = now - known.speakerAt < configuration.dead_man_ms / 2
+  // The first post of a half has no verdict, so it claims quorum even if the other half has the vote.
+  const isOutvoted =
+    votedFor?.kind === "view" && votedFor.members.every((member) => nodes[member]?.state === "alive")
+  if (isOtherHalf && isOutvoted && isSpeakerRecent) return false
   if (isOtherHalf && known.speakerHasQuorum === !hasQuorum) {
     if (hasQuorum) return true
-    if (now - known.speakerAt < configuration.dead_man_ms / 2) return false
+    if (isSpeakerRecent) return false
   }
   if (view.ring.sequence > known.speaker) return true
   if (view.ring.sequence === known.speaker) {

@@ -47,6 +47,8 @@ export interface Evidence {
   readonly isOutdated: (event: PlacedEvent) => boolean
   /** Set at the witness, which gets each event once. A node that pages also replays events that were sent. */
   readonly isEachEventNew?: true
+  /** For `node-down`: its sender's name, if the lost node is a member and has not restarted. */
+  readonly accuserOf?: (event: PlacedEvent) => string | undefined
   readonly problems?: {
     /** By symptom. */
     readonly open: ReadonlyMap<string, ListedProblem>

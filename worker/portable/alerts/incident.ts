@@ -51,6 +51,8 @@ export interface Incident {
   readonly plannedUntil?: WallTime | undefined
   /** While it is `clearing`: from this time on, a return of the condition pages again. */
   readonly recoveredAt?: WallTime | undefined
+  /** While it is `clearing`: its reporter has restarted, and nothing shows that the condition has ended. */
+  readonly awaitsReport?: true | undefined
   /** It was over when it was first reported, and is sent although it is `clearing` (SPEC A6.8). */
   readonly isMissed?: true | undefined
   /** When such returns happened; only the most recent times. */

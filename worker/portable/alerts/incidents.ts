@@ -92,10 +92,10 @@ export function corrected(
 ): Incident {
   if (standing === "removed")
     return resolved(incident, "its subject was removed from the configuration", now, "removed")
-  if (standing !== "lasts") {
-    const atLeast = standing === "restarted" ? reportedAgainMs : 0
-    return ended(incident, rules[incident.kind] ?? {}, { atLeast, now })
-  }
+  const rule = rules[incident.kind] ?? {}
+  if (standing === "restarted")
+    return { ...ended(incident, rule, { atLeast: reportedAgainMs, now }), awaitsReport: true }
+  if (standing !== "lasts") return ended(incident, rule, { atLeast: 0, now })
   const text = "it had not ended"
   return noted({ ...incident, phase: "open", dueAt: undefined }, text, now)
 }
@@ -214,7 +214,8 @@ function begin(
   const isSameSpell = known.isBrief && !wasResolved
   const wasNormal =
     entry.isOftenBrief && wasResolved && (known.beginnings.at(-1) ?? 0) + forMs > (known.resolvedAt ?? now)
-  const isUncounted = isSameSpell || wasNormal || known.plannedUntil !== undefined
+  const hasLasted = known.awaitsReport && !wasResolved
+  const isUncounted = hasLasted || isSameSpell || wasNormal || known.plannedUntil !== undefined
   const beginnings = withBeginning(isUncounted ? known.beginnings.slice(0, -1) : known.beginnings, now)
   const again = {
     ...known,
@@ -225,14 +226,15 @@ function begin(
     beganAt: known.phase === "resolved" ? beginningOf(event, now) : known.beganAt,
     eventAt: event.at,
     beginnings,
-    count: known.count + 1,
+    count: hasLasted ? known.count : known.count + 1,
+    awaitsReport: undefined,
     resolvedAt: undefined,
     isMissed: undefined,
     listedBy: undefined,
     ...(wasResolved && { isBrief: undefined, isOutage: undefined }),
     dueAt: lasts,
   }
-  const text = `happened again (${again.count} times)`
+  const text = hasLasted ? "it had not ended" : `happened again (${again.count} times)`
   if (wasResolved && forMs > 0) {
     const pending: Incident = {
       ...again,
@@ -271,7 +273,8 @@ function beginCondition(
   const is = after.get(symptom)
   if (is === undefined || is === was || was?.phase === "pending" || was?.phase === "open") return after
   if (evidence.standing(is) !== "ended" && !evidence.isOutdated(signal.event)) return after
-  if (isFromOtherHalf(before, is, at, now)) return before
+  if (isFromOtherHalf(before, is, at, now) || isFromReturningNode(before, signal.event, evidence, now))
+    return before
   const text = "it had ended before it was reported"
   if (evidence.isEachEventNew && isMissedOutage(was, is, signal.event, now)) {
     const over = { ...is, detail: `already over (${text}): ${is.detail}` }
@@ -313,6 +316,20 @@ function isFromOtherHalf(known: Incidents, late: Incident, at: WallTime, now: Wa
   return late.kind === "node-down" && [...known.values()].some(isOtherSide)
 }
 
+/** A frozen node notices the split only when it thaws, at the end of its own incident (SPEC A1.4). */
+function isFromReturningNode(
+  known: Incidents,
+  event: PlacedEvent,
+  { accuserOf }: Evidence,
+  now: WallTime,
+): boolean {
+  const accuser = event.kind === "node-down" ? accuserOf?.(event) : undefined
+  const own = accuser === undefined ? undefined : known.get(symptomOf("node-down", `node ${accuser}`))
+  if (own === undefined || (own.beginnings.at(-1) ?? now) > event.at) return false
+  if (own.phase === "open" || own.phase === "pending") return now - event.at < lateMs
+  return own.endedAt !== undefined && own.endedAt >= event.at && own.endedAt - event.at < lateMs
+}
+
 /** Whether this is the first news of a critical incident, because the witness was away (SPEC A6). */
 function isMissedOutage(
   was: Incident | undefined,
@@ -338,7 +355,7 @@ function end(
   if (known === undefined || known.phase === "resolved") return incidents
   if (signal.event.cause === removal)
     return new Map(incidents).set(symptom, corrected(known, "removed", { rules, evidence }, now))
-  if (known.phase === "clearing") return incidents
+  if (known.phase === "clearing" && !known.awaitsReport) return incidents
   // The end event arrived late, and the condition has recurred since.
   if (isBefore(originOf(signal.event.id), known.reported) || evidence.standing(known) === "lasts")
     return incidents
@@ -351,7 +368,7 @@ function ended(
   rule: KindRule,
   { atLeast, now }: { readonly atLeast: number; readonly now: WallTime },
 ): Incident {
-  const known = { ...incident, endedAt: now, listedBy: undefined }
+  const known = { ...incident, endedAt: now, listedBy: undefined, awaitsReport: undefined }
   if (known.phase === "pending") return resolved(known, "it ended before its `for` duration had passed", now)
   const entry = entryOfKind(known.kind, "warning")
   const base = rule.clearMs ?? (entry.effect === "opens" ? entry.clearMs : clearMs)
