@@ -52,8 +52,10 @@ import {
 } from "../../../protocol/units.ts"
 import { storesSetsAtVoters } from "../../../protocol/version.ts"
 import type { SiteMessage } from "../link/site-messages.ts"
+import { decidesAlone } from "../quorum/force-rules.ts"
 import { compareSetNumbers, noSet, ticketEpochOf } from "../replicated/in-sync.ts"
 import { ringVersion } from "../ring/token.ts"
+import { isForcedSet } from "../step/force-state.ts"
 import type { InSyncSet } from "../step/replica.ts"
 import { withEntry } from "../step/step.ts"
 import { newestSet, siteOf } from "./in-sync-sites.ts"
@@ -89,10 +91,23 @@ export function unheardSites(node: TicketsState, service: ServiceConfig): readon
   // at this epoch is enough: it shows that a coordinator has passed this check at this epoch already.
   const isPromoting = node.view?.coordinator === node.self.id && !isAssigned(node, service)
   if (!isPromoting && isOfThisGrant(node, state, storedSet(node, service.name))) return []
-  if (isCertain(node, service)) return []
+  if (isCertain(node, service) || continuesForcedSet(node, state, service)) return []
   // The site is not certain. If it may not even store the newest set (`mayStore`), it cannot tell which site
   // knows more, and names all others. Otherwise it names those whose answers are missing.
   return knowsNoSetYet(node, service) ? otherSitesOf(node, service.ticket) : sitesToAsk(node, state, service)
+}
+
+/**
+ * Whether this site has made the newest set after a loss was accepted under the present force. A coordinator
+ * that has started since then has not seen the site become certain, and has no voters to ask (SPEC FQ10.7).
+ */
+function continuesForcedSet(node: TicketsState, state: TicketState, service: ServiceConfig): boolean {
+  if (node.forced === undefined || !decidesAlone(node)) return false
+  const { lossAccepted } = node.ordered.services.find((each) => each.service === service.name) ?? {}
+  const newest = newestSet(node, service)
+  if (lossAccepted === undefined || lossAccepted.isFinal === true || newest === undefined) return false
+  const before = node.durable.state.beforeForce?.inSync
+  return isOfThisGrant(node, state, newest) && isForcedSet(newest, node.forced.force, before)
 }
 
 /** Whether the service has an owner that is a member, has not restarted, and was not told to stop. */

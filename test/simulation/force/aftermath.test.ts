@@ -4,6 +4,8 @@ import { expect, test } from "vitest"
 import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { adviceForFlaws } from "../../../node-agent/status/verdict/services/copies.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"
+import { nodeId } from "../../../protocol/units.ts"
+import { ledger } from "../replicas/setup.ts"
 import { answerWith } from "../world/status.ts"
 import type { World } from "../world/world.ts"
 import { forced, promoted } from "./course-steps.ts"
@@ -102,4 +104,17 @@ test.each(["pair", "two sites"] as const)("[FQ1] %s: refused until the witness i
   world.run(40_000)
   run.fail()
   run.force()
+})
+
+test("[FQ10] a coordinator that has rebooted under the force moves a database without a second accept-loss", () => {
+  const cluster = promoted(forced(new ForcedCluster([2, 2], "database"), 4, 1, 2), 4)
+  cluster.reboot(3)
+  cluster.run(20)
+  expect(cluster.world.core(4).view?.coordinator).toBe(3)
+  for (const to of [3, 4]) {
+    cluster.give(4, { kind: "service-move", service: ledger, to: nodeId(to) })
+    cluster.run(10)
+    expect(cluster.owners).toEqual([to])
+  }
+  expect(cluster.world.violations).toEqual([])
 })
