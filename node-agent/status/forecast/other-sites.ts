@@ -43,7 +43,12 @@ function successorSite({ node, now }: SiteSnapshot, service: ServiceConfig): Suc
   const others = otherSites(node, service)
   const able = others.filter((site) => service.nodes.some((id) => siteOf(node, id) === site))
   const loss = service.otherSites === undefined ? undefined : siteLossOf(node, service, now)
-  if (loss?.outcome === "survived") return { site: loss.next_site }
+  if (loss?.outcome === "survived") {
+    // The site has the data and the votes, but may doubt that the start would succeed on its chosen node.
+    const start = takeoverAt(node, service, loss.next_site)
+    const isDoubted = start.readiness === "unknown" && start.node !== undefined
+    return { site: loss.next_site, doubt: isDoubted ? reported(start.reason) : undefined }
+  }
   const likely = able.find((site) => site === loss?.about_site)
   if (loss?.outcome === "unknown" && likely !== undefined)
     return { site: likely, doubt: reported(loss.reason) }

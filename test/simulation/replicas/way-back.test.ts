@@ -4,6 +4,7 @@ import { failuresOn } from "../../../node-agent/core/replicated/apply.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import type { Plain } from "../../support/config-builder.ts"
 import { configOf, type LayoutName } from "../../support/layouts.ts"
+import { statusAt } from "../world/status.ts"
 import type { World } from "../world/world.ts"
 import { ledger, moveTicket, setAt } from "./setup.ts"
 import {
@@ -235,4 +236,23 @@ describe("on a pair", () => {
     expect(serves(world, 2, 5_000)).toBe(true)
     expect(world.violations).toEqual([])
   })
+})
+
+test.each([
+  ["1x2", {}],
+  ["2x1", { other_sites: "in-sync" }],
+] as const)("[S31] %s: no failover is promised to a target whose pooler has failed", (layout, keys) => {
+  const world = beforeSwitchover(configOf(layout, withPooler(undefined, keys)))
+  const outcomes = () =>
+    statusAt(world, 1).forecast?.flatMap(({ kind, name, outcome }) =>
+      kind === "node" && name === "n1" ? outcome : [],
+    )
+  breakPooler(world, [2])
+  switchOver(world, 2)
+  expectReturn(world)
+  world.run(20_000)
+  expect(outcomes()).toEqual(["unknown"])
+  world.command(2, { kind: "service-cleanup", service: ledger })
+  world.run(5_000)
+  expect(outcomes()).toEqual(["survived"])
 })
