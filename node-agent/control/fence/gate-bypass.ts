@@ -4,8 +4,10 @@
  */
 import type { ResourceConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { gatedOf } from "../../../protocol/configuration/kind.ts"
+import { shown } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import { leaseFilePath } from "../../host/files/lease.ts"
+import { monotonicNow } from "../../host/kernel/clock.ts"
 import { flowtableNames } from "../../host/kernel/flowtables.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import type { ProcessMarks } from "../../host/programs/service-processes.ts"
@@ -31,6 +33,14 @@ const checkInterval = 1_000
  */
 const checksPerSearch = 60
 
+/** In ms. Longer than a restart of a container engine, and shorter than the pause between two searches. */
+const unansweredMax = 45_000
+
+const unknownSockets: Obstacle = {
+  cause: "unknown-sockets",
+  detail: "its sockets cannot be checked, because systemd or the container engine does not answer",
+}
+
 const socketNames = { packet: "a packet socket", xdp: "an XDP socket", dhcp: "a DHCP server socket" }
 
 /** What the agent would find after a start, judged by the service's units as they run now (SPEC GB2.4). */
@@ -52,7 +62,11 @@ interface BypassOptions {
   readonly nodeResources?: () => readonly ResourceConfig[]
 }
 
+/** Tests replace these. */
+const thisMachine = { ungatedSockets, delegatesOf, atNextTick }
+
 export class GateBypass {
+  readonly #machine: typeof thisMachine
   readonly #service: ServiceConfig
   readonly #marks: ProcessMarks
   /** A flowtable takes only forwarded connections, so it does not affect the port of a database. */
@@ -60,6 +74,8 @@ export class GateBypass {
   readonly #options: BypassOptions
   /** Kept while the sockets stay the same, so that an idle node with a DHCP client runs no commands. */
   #delegates: (Delegates & { readonly sockets: string }) | undefined
+  /** The times of the first and the latest of the searches in a row that got no answer. */
+  #unanswered: { readonly first: number; readonly latest: number } | undefined
   /** Outlasts the stop, because another start would open the socket again. */
   #user: SocketUser | undefined
   #sockets = ""
@@ -70,10 +86,11 @@ export class GateBypass {
   /** The result of the latest check. In maintenance the service keeps running with it. */
   found: Obstacle | undefined
 
-  constructor(service: ServiceConfig, options: BypassOptions) {
+  constructor(service: ServiceConfig, options: BypassOptions, machine: typeof thisMachine = thisMachine) {
     const programs = service.resources.filter((each) => kindOf(each).endsWith === "node")
     this.#service = service
     this.#options = options
+    this.#machine = machine
     this.#isForwardable = !gatedOf(service, kinds).every((gated) => "port" in gated)
     this.#marks = {
       leaseFile: leaseFilePath(options.runtimeDirectory, service.name),
@@ -108,6 +125,7 @@ export class GateBypass {
     this.#cancelNext?.()
     this.found = undefined
     this.#delegates = undefined
+    this.#unanswered = undefined
   }
 
   /** Allows another start, after an operator has changed the program's own configuration. */
@@ -122,8 +140,9 @@ export class GateBypass {
     this.#user = user
     const obstacle = await this.obstacle()
     if (round !== this.#round) return
-    this.found = obstacle
-    this.#cancelNext = atNextTick(checkInterval, () => void this.#check(round))
+    const { first = 0, latest = 0 } = this.#unanswered ?? {}
+    this.found = obstacle ?? (latest - first >= unansweredMax ? unknownSockets : undefined)
+    this.#cancelNext = this.#machine.atNextTick(checkInterval, () => void this.#check(round))
     if (obstacle === undefined) return
     const { name: service, resources } = this.#service
     const resource = this.#marks.resources[0] ?? resources[0]?.name ?? ""
@@ -132,11 +151,14 @@ export class GateBypass {
 
   async #search(): Promise<SocketUser | undefined> {
     if (this.#marks.resources.length === 0) return undefined
-    const sockets = ungatedSockets()
+    const sockets = this.#machine.ungatedSockets()
     const text = JSON.stringify(sockets)
     this.#unchangedChecks = text === this.#sockets ? this.#unchangedChecks + 1 : 0
     this.#sockets = text
     if (this.#unchangedChecks > 0 && this.#unchangedChecks % checksPerSearch !== 1) return this.#user
+    const first = this.#unanswered?.first
+    const round = this.#round
+    this.#unanswered = undefined
     const native = await loadNative()
     // Without the C library there is no gate, and the core stops the service.
     if (native.kind !== "ok") return undefined
@@ -145,7 +167,9 @@ export class GateBypass {
     // This search comes first, because systemd or an engine may be slow to answer.
     const user = await findSocketUser(native.value, others, { ...this.#marks, ...this.#started() })
     if (user !== undefined) return user
-    const { units, roots } = await this.#delegatesAt(JSON.stringify(others))
+    const { units, roots, isComplete } = await this.#delegatesAt(JSON.stringify(others))
+    const latest = shown(monotonicNow())
+    if (!isComplete && round === this.#round) this.#unanswered = { first: first ?? latest, latest }
     if (roots.length === 0 && units.every((unit) => this.#marks.units.includes(unit))) return undefined
     return await findSocketUser(native.value, others, { ...this.#marks, units, roots })
   }
@@ -164,7 +188,11 @@ export class GateBypass {
     if (this.#delegates?.isComplete && this.#delegates.sockets === sockets) return this.#delegates
     const { name, resources } = this.#service
     const programs = resources.filter((resource) => this.#marks.resources.includes(resource.name))
-    const delegates = await delegatesOf(name, programs, this.#options.nodeResources?.() ?? resources)
+    const delegates = await this.#machine.delegatesOf(
+      name,
+      programs,
+      this.#options.nodeResources?.() ?? resources,
+    )
     this.#delegates = { ...delegates, sockets }
     return delegates
   }

@@ -10,6 +10,8 @@ export const inabilities = [
   "no-gate",
   /** The service relies on the gate, and one of its programs had a socket that the gate cannot close. */
   "ungated-socket",
+  /** The search for such sockets keeps failing. Only an impairment has this cause (SPEC GB2.5). */
+  "unknown-sockets",
   /** The service relies on the gate, and the node's firewall has a flowtable. */
   "flowtable",
   /** The service relies on watchdog fencing, and the node's watchdog is not armed. */

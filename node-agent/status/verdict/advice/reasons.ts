@@ -115,6 +115,12 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
       'Set proof = "watchdog", or "operator" with a fence device. If you reconfigure the program instead, run ' +
       "`quorumbeat service cleanup SERVICE` on each node.",
   },
+  "unknown-sockets": {
+    means:
+      "The agent cannot tell whether the service has a socket that the gate cannot fence. The service keeps running.",
+    advice:
+      "On that node, check that `systemctl status` and `docker ps` or `podman ps` work. The agent asks again every minute.",
+  },
   flowtable: {
     means: "The node's firewall has a flowtable, whose connections would keep flowing through a closed gate.",
     advice:
