@@ -120,6 +120,31 @@ it("[DN5] a wrong key at the standby site is reported before a takeover", async 
   await lab.cluster.healthy(90_000)
 })
 
+it("[DN6] a secondary server that does not answer degrades the status, and moves nothing", async () => {
+  const status = () => expect.poll(() => quorumbeat(owner, "status"), { timeout: 180_000, interval: 3_000 })
+  bind.update(`add gone.${zone} 60 A 127.0.0.9`, `add ${zone} 60 NS gone.${zone}.`)
+  await status().toContain(`secondary server gone.${zone} gives no answer`)
+  expect(epoch()).toBe(firstEpoch)
+  bind.update(`delete ${zone} NS gone.${zone}.`)
+  await status().not.toContain("gives no answer")
+})
+
+it("a rehearsal looks the name up on the way out and back", async () => {
+  for (const { machine } of [owner, other]) {
+    const script = `echo nameserver ${nameServer} >/run/resolv.conf; mount --bind /run/resolv.conf /etc/resolv.conf`
+    machine.run("sh", "-c", script)
+    onTestFinished(() => void machine.run("umount", "/etc/resolv.conf"))
+  }
+  await lab.cluster.healthy(limit)
+  const report = JSON.parse(await quorumbeat(owner, "rehearse", "dns", "--yes", "--hold", "0", "--json"))
+  const served = { client: { reached: expect.arrayContaining([`the name ${record}`]) } }
+  expect(report).toMatchObject({ outcome: "passed", switchovers: [served, served] })
+  await lab.served([owner])
+  expect(lab.owners("dns")).toEqual([owner.name, other.name, owner.name])
+  lab.forgetOwners()
+})
+
+// This case comes last, because it adds a pointer that never works.
 it("neither key nor token appears in a log, status, report, difference or flight record", async () => {
   const api = new CloudflareMock()
   onTestFinished(() => api.close())
@@ -182,28 +207,4 @@ it("neither key nor token appears in a log, status, report, difference or flight
   expect(written.join()).toMatch(/flight/)
   for (const text of [...printed, ...written.map((path) => readFileSync(path, "latin1"))])
     expect([text.includes(bind.secret), text.includes(api.token)]).toEqual([false, false])
-})
-
-it("[DN6] a secondary server that does not answer degrades the status, and moves nothing", async () => {
-  const status = () => expect.poll(() => quorumbeat(owner, "status"), { timeout: 180_000, interval: 3_000 })
-  bind.update(`add gone.${zone} 60 A 127.0.0.9`, `add ${zone} 60 NS gone.${zone}.`)
-  await status().toContain(`secondary server gone.${zone} gives no answer`)
-  expect(epoch()).toBe(firstEpoch)
-  bind.update(`delete ${zone} NS gone.${zone}.`)
-  await status().not.toContain("gives no answer")
-})
-
-it("a rehearsal looks the name up on the way out and back", async () => {
-  for (const { machine } of [owner, other]) {
-    const script = `echo nameserver ${nameServer} >/run/resolv.conf; mount --bind /run/resolv.conf /etc/resolv.conf`
-    machine.run("sh", "-c", script)
-    onTestFinished(() => void machine.run("umount", "/etc/resolv.conf"))
-  }
-  await lab.cluster.healthy(limit)
-  const report = JSON.parse(await quorumbeat(owner, "rehearse", "dns", "--yes", "--hold", "0", "--json"))
-  const served = { client: { reached: expect.arrayContaining([`the name ${record}`]) } }
-  expect(report).toMatchObject({ outcome: "passed", switchovers: [served, served] })
-  await lab.served([owner])
-  expect(lab.owners("dns")).toEqual([owner.name, other.name, owner.name])
-  lab.forgetOwners()
 })
