@@ -1,7 +1,7 @@
 /** What the status says while a node is being fenced. */
 
 import { expect, test } from "vitest"
-import { clearedIn, isCleared } from "../../../node-agent/core/service/strays/cleared.ts"
+import { clearedIn, isCleared, maySoonBeCleared } from "../../../node-agent/core/service/strays/cleared.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId, serviceName, ticketName } from "../../../protocol/units.ts"
@@ -104,6 +104,63 @@ test("[S2] a service that is added after a site failover gets no healthy node po
   world.run(30_000)
   expect(world.active("job")).toEqual([2])
   expect(world.host(1).node).toBeDefined()
+})
+
+function threeFencedSites(seed: number, west = 1): World {
+  const nodes = Array.from({ length: 2 + west }, (_, index) => `n${index + 1}`)
+  const file = {
+    ...{ ...sitesOf({ north: 1, south: 1, west }), version: 1 },
+    fence: [{ name: "power", agent: "fence_apc", nodes }],
+    service: [service("job", { proof: "operator" })],
+  }
+  const world = changeableWorld(file, seed)
+  world.start()
+  world.run(30_000)
+  expect(world.active("job")).toEqual([1])
+  return world
+}
+
+const fencedIn = (world: World) =>
+  world.log.filter(({ event }) => event === "fence-confirmed").map(({ fields }) => fields.subject)
+
+test.each([1, 2, 3])("[S15] a failover does not power off a healthy third site (seed %i)", (seed) => {
+  const world = threeFencedSites(seed)
+  world.powerOff(1)
+  world.run(90_000)
+  expect(fencedIn(world)).toEqual(["n1"])
+  expect(world.active("job")).toHaveLength(1)
+})
+
+test("[S2] of a third site, only the absent node is powered off", () => {
+  const world = threeFencedSites(1, 3)
+  for (const other of [1, 2, 3, 4]) world.cut(5, other)
+  world.run(30_000)
+  world.powerOff(1)
+  world.run(90_000)
+  expect(fencedIn(world)).toEqual(["n1", "n5"])
+  expect(world.active("job")).toEqual([2])
+})
+
+test("[S15] the wait for a third site's report is limited", () => {
+  const world = threeFencedSites(1)
+  world.powerOff(1)
+  world.runUntil(() => fencedIn(world).length > 0, 60_000)
+  const node = world.core(2)
+  const waits = () =>
+    node.config.services.map((job) => maySoonBeCleared(node, job, nodeId(3), node.steppedAt))
+  expect(waits()).toEqual([true])
+  world.run(21_000)
+  expect(waits()).toEqual([false])
+})
+
+test("[S15] a third site that runs the service is powered off", () => {
+  const world = threeFencedSites(1)
+  world.command(3, { kind: "maintenance-on", service: undefined, isLocal: true })
+  world.run(5_000)
+  world.startByHand(3, "job")
+  world.powerOff(1)
+  world.run(90_000)
+  expect(fencedIn(world)).toEqual(["n1", "n3"])
 })
 
 test("[S2] a site does not clear a node on which the service was started by hand in maintenance", () => {

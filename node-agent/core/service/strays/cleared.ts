@@ -1,7 +1,7 @@
-/** A site that reports a service as stopped on all its nodes needs no fencing for it (SPEC S2.6). */
+/** If a site reports a service as stopped on all its members, they need no fencing for it (SPEC S2.6). */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import type { Instant, NodeId } from "../../../../protocol/units.ts"
+import { after, type Instant, millis, type NodeId } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
 import { haveSameConfiguration, markOf } from "../../ring/marks.ts"
@@ -29,9 +29,8 @@ export function clearedServices(node: ServiceState, now: Instant): Heartbeat["cl
 }
 
 const stoppedServices = memoized<ServiceState, ReadonlySet<ServiceConfig>>({
-  parts: ({ config, self, view, ordered }) => [
+  parts: ({ config, view, ordered }) => [
     config,
-    self,
     view?.members,
     view?.phases,
     view?.incarnations,
@@ -50,15 +49,16 @@ const stoppedServices = memoized<ServiceState, ReadonlySet<ServiceConfig>>({
 
 /** A start follows its assignment, and is reported only afterwards. */
 function isStoppedHere(node: ServiceState, { name, nodes }: ServiceConfig): boolean {
-  const { view, ordered, self } = node
+  const { view, ordered } = node
   const record = ordered.services.find(({ service }) => service === name)
   if (view === undefined || record === undefined) return false
   if (view.assigning.has(name) || currentAssignment(record, view) !== undefined) return false
   // A copy that is left alone in maintenance, or keeps coming back, has the phase `stopped` too.
   if (findingsOf(node, name) !== undefined) return false
+  // The holder applies the report only to the members that the same heartbeat names (`isCleared`).
   return nodes
-    .filter((id) => siteOf(node, id) === self.site)
-    .every((id) => view.members.includes(id) && view.phases.get(id)?.get(name)?.phase === "stopped")
+    .filter((id) => view.members.includes(id))
+    .every((id) => view.phases.get(id)?.get(name)?.phase === "stopped")
 }
 
 /** Positions in another configuration may mean other services. */
@@ -70,6 +70,25 @@ export function clearedIn(node: ServiceState, { cleared, checksum }: Heartbeat):
       return entry === undefined ? [] : [[name, entry.through] as const]
     }),
   )
+}
+
+/** Time in ms for a site to learn the new ticket epoch and to report, even if it has just started. */
+const reportTimeMax = millis(20_000)
+
+/**
+ * Whether the node's site is likely to clear it soon. Powering it off could cost the ticket, because its site
+ * is a voter (SPEC S15.10). The end of this time needs no wake-up, because the heartbeats cause steps.
+ */
+export function maySoonBeCleared(
+  node: ServiceState,
+  service: ServiceConfig,
+  id: NodeId,
+  now: Instant,
+): boolean {
+  const gainedAt = node.tickets.get(service.ticket)?.gainedAt
+  const site = node.sites.get(siteOf(node, id) ?? node.self.site)
+  if (gainedAt === undefined || site === undefined || !isPresentElsewhere(node, id)) return false
+  return !site.active.has(service.name) && now < after(gainedAt, reportTimeMax)
 }
 
 export function isCleared(
