@@ -84,7 +84,8 @@ describe("a pair, in which each node hears no peer", { timeout }, () => {
       state: "running",
       owner,
       epoch: before?.epoch,
-      unable: [],
+      // Without another sign, the votes favour the owner's side (SPEC CO4).
+      unable: others.map((node) => ({ node, cause: "isolated" })),
     })
 
     for (const node of nodes) lab.ip(node, `route add default via ${lab.stage.addressOf("client")}`)
