@@ -9,14 +9,14 @@ export function forceWarning({ node, services }: NodeStatus, off: readonly strin
   const names = off.join(", ")
   return [
     `You assert that these nodes are powered off: ${names}. They will not be fenced.`,
-    `If one of them is running, services run twice until it reaches ${node.name}. It then continues, and what was written here is given up.`,
-    `You also undertake to start them, or a reinstalled node, only while they can reach ${node.name} itself. That applies until enough voters have ended the forced quorum, and afterwards too if it replaces one of another site.`,
-    `For that, ${node.name} must be running, still have its state directory, and share a ring key with them.`,
-    `Otherwise they cannot learn of the force: services may run twice, and a database may continue without what was written here.`,
+    `If one of them is running, services run twice until that node reaches ${node.name}. That node then keeps its services, and what was written here is given up.`,
+    "A node that starts later without learning of the force may also run services twice, and a database may continue without what was written here.",
+    `To prevent that, start these nodes, or a reinstalled node, only while they can reach ${node.name}. It must be running, still have its state directory, and share a ring key with them.`,
+    "Keep to this rule until enough voters are back to end the forced quorum. If this force replaces a force at another site, keep to the rule until each node has rejoined.",
     `${node.name} may have missed orders and configuration changes. A service that was stopped while it was away starts again.`,
     `You assert that no node was added or removed while ${node.name} was away, and that no service got other nodes, another proof or another ticket.`,
     "If the ring key was rotated meanwhile, copy the newest one here first.",
-    `Check the date and time on ${node.name} too. Its clock must not be behind theirs, because it orders this force after what ${node.name} has missed.`,
+    `Check the date and time on ${node.name} too. Its clock must not be behind theirs, because only the time shows that this force is newer than what ${node.name} has missed.`,
     ...services
       .filter(({ replicas }) => replicas !== undefined)
       .map(
