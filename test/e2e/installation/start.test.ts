@@ -83,12 +83,12 @@ describe("an agent does not start", () => {
     expect(message).toContain("node[1].id: found 11, which is already used by node[0].id")
   })
 
-  it("with timings that break a rule: the rule is named with its numbers", async () => {
+  it("with timings that break a rule: the key is named with a value that works", async () => {
     writeFileSync(lab.cluster.layout.configFile, toml.replace(/^lease_ms = .*$/m, "lease_ms = 300"))
     const { status, message } = await failedStart()
     expect(status).toBe(2)
     expect(message).toMatch(/timings\.lease_ms: .*T1/)
-    expect(message).toContain("300")
+    expect(message).toMatch(/lease_ms is too short.*Set (it to|lease_ms =) \d+/)
   })
 
   it.each(["node's key", "ring key"])("with a %s that others can read", async (which) => {
