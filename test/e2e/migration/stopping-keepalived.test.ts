@@ -12,7 +12,6 @@ const stops = [
   "env -i /bin/systemctl --no-block stop keepalived.service",
   "systemctl disable --now keepalived",
   "/usr/sbin/service keepalived stop",
-  "/etc/init.d/keepalived stop",
   "/usr/bin/killall keepalived",
   "killall -9 keepalived",
   "pkill keepalived",
@@ -31,7 +30,13 @@ const harmless = [
   "runuser -u nobody -- systemctl --version | grep ^systemd",
 ]
 
-it("[CK13] a script stops only its own stand-in", () => {
+// The process of an init script is itself called keepalived, so the other scripts would count it and kill it.
+const groups = [
+  { name: "a script", stops, harmless },
+  { name: "the init script", stops: ["/etc/init.d/keepalived stop"], harmless: ["sleep 1"] },
+]
+
+it.for(groups)("[CK13] $name stops only its own stand-in", ({ stops, harmless }) => {
   const cwd = temporaryDirectory()
   const scripts = [...stops.map((line) => `${line}; exit 0`), ...harmless].map((line, index) => {
     writeFileSync(join(cwd, `${index}.sh`), `#!/bin/sh\n${line}\n`, { mode: 0o755 })
@@ -41,7 +46,8 @@ it("[CK13] a script stops only its own stand-in", () => {
   const course = `mount -t tmpfs -o noexec none /run
     keepalived -nP -f '${cwd}/conf' &
     until [ -s /run/vrrp.pid ]; do kill -0 $!; sleep 0.1; done
-    "$@"; sleep 2; kill -0 $(cat /run/keepalived.pid) $(cat /run/vrrp.pid); test $(pgrep -cx keepalived) = 2`
+    "$@"; sleep 2; kill -0 $(cat /run/keepalived.pid) $(cat /run/vrrp.pid)
+    test $(pgrep -cx keepalived) = 2 || { ps -e >&2; exit 1; }`
   const program = [process.execPath, join(import.meta.dirname, "../../support/migration/stopping-checks.ts")]
   const machines = new Machines({ names: ["a1"], folder: cwd, interfaces: () => [["10.0.0.1/24"]] })
   onTestFinished(() => machines.remove())
