@@ -12,6 +12,8 @@ export const inabilities = [
   "ungated-socket",
   /** The search for such sockets keeps failing. Only an impairment has this cause (SPEC GB2.5). */
   "unknown-sockets",
+  /** A program's own network bypasses the gate. Only an impairment has this cause (SPEC GB8). */
+  "ungated-network",
   /** The service relies on the gate, and the node's firewall has a flowtable. */
   "flowtable",
   /** The service relies on watchdog fencing, and the node's watchdog is not armed. */

@@ -121,6 +121,13 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
     advice:
       "On that node, check that `systemctl status` and `docker ps` or `podman ps` work. The agent asks again every minute.",
   },
+  "ungated-network": {
+    means:
+      "A program of the service has its own connection to the LAN, which the gate cannot close. The service keeps running.",
+    advice:
+      'After a failover, the service could run twice. Set proof = "watchdog", or "operator" with a fence device, ' +
+      "or put the program behind NAT.",
+  },
   flowtable: {
     means: "The node's firewall has a flowtable, whose connections would keep flowing through a closed gate.",
     advice:
