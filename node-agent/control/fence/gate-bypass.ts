@@ -1,6 +1,7 @@
 /**
  * Watches for ways in which a service with `proof = "gate"` could act behind a closed gate (SPEC GB). The
- * other nodes would not wait for such a service to stop, so this node does not run it.
+ * other nodes would not wait for such a service to stop, so this node does not run it. A network of
+ * its own is only reported (SPEC GB8).
  */
 import type { ResourceConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { gatedOf } from "../../../protocol/configuration/kind.ts"
@@ -23,6 +24,7 @@ import { kindOf, kinds } from "../../resources/kinds.ts"
 import type { ControlEvent } from "../messages.ts"
 import { readRecord, recordPath } from "../services/sequence/resource-record.ts"
 import { atNextTick } from "../services/ticks.ts"
+import { NetworkSearch, unknownSockets } from "./network-search.ts"
 
 /** In ms. */
 const checkInterval = 1_000
@@ -35,11 +37,6 @@ const checksPerSearch = 60
 
 /** In ms. Longer than a restart of a container engine, and shorter than the pause between two searches. */
 const unansweredMax = 45_000
-
-const unknownSockets: Obstacle = {
-  cause: "unknown-sockets",
-  detail: "its sockets cannot be checked, because systemd or the container engine does not answer",
-}
 
 const socketNames = { packet: "a packet socket", xdp: "an XDP socket", dhcp: "a DHCP server socket" }
 
@@ -78,6 +75,7 @@ export class GateBypass {
   #unanswered: { readonly first: number; readonly latest: number } | undefined
   /** Outlasts the stop, because another start would open the socket again. */
   #user: SocketUser | undefined
+  #networks: NetworkSearch | undefined
   #sockets = ""
   #unchangedChecks = 0
   #cancelNext: (() => void) | undefined
@@ -117,6 +115,11 @@ export class GateBypass {
   begin(): void {
     this.end()
     this.#sockets = ""
+    if (this.#marks.resources.length > 0)
+      this.#networks = new NetworkSearch({
+        marks: () => ({ ...this.#marks, ...this.#started() }),
+        delegates: () => this.#askForDelegates(),
+      })
     void this.#check(this.#round)
   }
 
@@ -124,6 +127,7 @@ export class GateBypass {
     this.#round += 1
     this.#cancelNext?.()
     this.found = undefined
+    this.#networks = undefined
     this.#delegates = undefined
     this.#unanswered = undefined
   }
@@ -141,7 +145,10 @@ export class GateBypass {
     const obstacle = await this.obstacle()
     if (round !== this.#round) return
     const { first = 0, latest = 0 } = this.#unanswered ?? {}
-    this.found = obstacle ?? (latest - first >= unansweredMax ? unknownSockets : undefined)
+    // Not awaited, because a slow container engine must not delay the search for sockets.
+    void this.#networks?.check()
+    this.found =
+      obstacle ?? this.#networks?.found ?? (latest - first >= unansweredMax ? unknownSockets : undefined)
     this.#cancelNext = this.#machine.atNextTick(checkInterval, () => void this.#check(round))
     if (obstacle === undefined) return
     const { name: service, resources } = this.#service
@@ -186,15 +193,15 @@ export class GateBypass {
 
   async #delegatesAt(sockets: string): Promise<Delegates> {
     if (this.#delegates?.isComplete && this.#delegates.sockets === sockets) return this.#delegates
-    const { name, resources } = this.#service
-    const programs = resources.filter((resource) => this.#marks.resources.includes(resource.name))
-    const delegates = await this.#machine.delegatesOf(
-      name,
-      programs,
-      this.#options.nodeResources?.() ?? resources,
-    )
+    const delegates = await this.#askForDelegates()
     this.#delegates = { ...delegates, sockets }
     return delegates
+  }
+
+  #askForDelegates(): Promise<Delegates> {
+    const { name, resources } = this.#service
+    const programs = resources.filter((resource) => this.#marks.resources.includes(resource.name))
+    return this.#machine.delegatesOf(name, programs, this.#options.nodeResources?.() ?? resources)
   }
 }
 

@@ -90,6 +90,19 @@ export async function socketsOf(
   return sockets
 }
 
+/** The PIDs in each network namespace other than this process's, by the target of `ns/net`. */
+export async function otherNetworks(): Promise<ReadonlyMap<string, readonly number[]>> {
+  const own = await targetOf("/proc/self/ns/net")
+  const networks = new Map<string, number[]>()
+  for (const pid of (await namesIn("/proc")).filter((name) => /^\d+$/.test(name))) {
+    const network = await targetOf(`/proc/${pid}/ns/net`)
+    if (network === own || network === "") continue
+    if (!networks.has(network)) networks.set(network, [])
+    networks.get(network)?.push(Number(pid))
+  }
+  return networks
+}
+
 /** A process may exit, or close a descriptor, at any time. */
 const namesIn = (folder: string): Promise<readonly string[]> => readdir(folder).catch(() => [])
 const targetOf = (link: string): Promise<string> => readlink(link).catch(() => "")

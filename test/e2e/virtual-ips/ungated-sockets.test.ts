@@ -31,19 +31,20 @@ const engine = `#!/bin/sh
 describe() { echo "{\\"Name\\":\\"/$1\\",\\"Config\\":{},\\"State\\":{\\"Pid\\":$(systemctl show -P MainPID raw@$1)}}"; }
 case $1 in
   start | stop) systemctl $1 raw@$2 ;;
-  ps) echo 1 2 3 ;;
-  container) echo "[$(describe container),$(describe wrapped),$(describe lldpd)]" ;;
+  ps) echo 1 2 3 4 ;;
+  container) echo "[$(describe container),$(describe wrapped),$(describe lldpd),$(describe guest)]" ;;
 esac`
 
 const oneshot = "[Service]\nType=oneshot\nRemainAfterExit=yes"
 const units = {
   raw: "[Service]\nExecStart=/usr/bin/perl /run/server unit",
   "raw@": "[Service]\nExecStart=/usr/bin/perl /run/server %i",
+  "raw@guest": "[Service]\nExecStart=/usr/bin/nsenter --net=/run/netns/gt-guest perl /run/server guest",
   group: `Wants=member.service raw@lldpd.service\n${oneshot}\nExecStart=/bin/true`,
   member: "PartOf=group.service\n[Service]\nExecStart=/usr/bin/perl /run/server member",
   wrapped: `${oneshot}\nExecStart=/usr/local/bin/docker start wrapped\nExecStop=/usr/local/bin/docker stop wrapped`,
 }
-const container = (verb: string) => ["/usr/local/bin/docker", verb, "container"]
+const container = (verb: string, name = "container") => ["/usr/local/bin/docker", verb, name]
 
 const cases = [
   { name: "packet", resource: daemon("packet"), socket: "a packet socket" },
@@ -60,6 +61,33 @@ const cases = [
   },
 ]
 
+/** `natted` has a port of a bridge without an uplink, a tap device as with slirp, and a macvlan of its own. */
+const networks = `for name in direct guest bridged natted; do ip netns add gt-$name; done
+for name in direct guest; do
+  ip link add link eth0 name lan0 netns gt-$name type macvlan
+done
+for name in bridged natted; do
+  ip link add br-$name up type bridge
+  ip link add to-$name up master br-$name type veth peer name lan0 netns gt-$name
+done
+ip link add link eth0 name uplink up master br-bridged type macvlan
+for name in direct guest bridged natted; do ip -n gt-$name link set lan0 up; ip -n gt-$name link set lo up; done
+ip -n gt-natted tuntap add tap0 mode tap
+ip -n gt-natted link set tap0 up
+ip -n gt-natted link add link lan0 name inner up type macvlan`
+
+const withOwnNetwork = [
+  ...["direct", "bridged", "natted"].map((name) => ({
+    name,
+    resource: daemon(name, `nsenter --net=/run/netns/gt-${name}`),
+  })),
+  { name: "private", resource: daemon("private", "unshare --net") },
+  {
+    name: "guest",
+    resource: { kind: "command", start: container("start", "guest"), stop: container("stop", "guest") },
+  },
+]
+
 const lab = useLab({
   name: "ungated",
   sites,
@@ -69,7 +97,7 @@ const lab = useLab({
     overlays: { "/run": ["*"], "/usr/local/bin": ["docker"] },
     setup: `printf '%s\\n' '${server}' >/run/server; mount -t cgroup2 none /sys/fs/cgroup`,
   },
-  services: [...cases, { name: "plain", resource: daemon("plain") }].map(
+  services: [...cases, ...withOwnNetwork, { name: "plain", resource: daemon("plain") }].map(
     ({ name, resource }, index): ServicePlan => ({
       name,
       keys: { proof: "gate", nodes: ["n1", "n2"] },
@@ -82,6 +110,7 @@ const lab = useLab({
   companions: async ({ machines }) => {
     for (const machine of ["n1", "n2"].map((name) => machines.of(name))) {
       await machine.turnOn()
+      machine.run("sh", "-ec", networks)
       await startSystemd(machine)
       const write = (path: string, text: string) =>
         machine.run("sh", "-c", 'printf "%s\\n" "$1" >$0', path, text)
@@ -108,6 +137,23 @@ afterAll(async () => {
 const serviceNamed = async (name: string) =>
   (await lab.statusOf(lab.agent("n3"))).services.find((each) => each.name === name)
 const stateOf = (name: string) => async () => (await serviceNamed(name))?.state
+
+it("[GB8] a service with its own way onto the LAN keeps running, and is impaired until that is gone", async () => {
+  const impaired = async () =>
+    (await lab.statusOf(lab.agent("n3"))).services
+      .filter(({ impairment }) => impairment !== undefined)
+      .map(({ name }) => name)
+      .sort()
+  for (const { name } of withOwnNetwork) await expect.poll(stateOf(name), { timeout }).toBe("running")
+  await expect.poll(impaired, { timeout }).toEqual(["bridged", "direct", "guest"])
+  expect(await serviceNamed("direct")).toMatchObject({
+    state: "running",
+    impairment: { cause: "ungated-network", detail: "perl bypasses the gate through its own interface lan0" },
+  })
+  expect((await run("n3", "status")).output).toContain("behind NAT")
+  for (const node of ["n1", "n2"]) lab.machines.of(node).run("ip", "link", "delete", "uplink")
+  await expect.poll(impaired, { timeout: 60_000 + timeout }).toEqual(["direct", "guest"])
+}, 240_000)
 
 it.each(cases)("[GB2] no node keeps running $name once it opens $socket", async ({ name, socket }) => {
   await expect.poll(stateOf(name), { timeout }).toBe("running")
