@@ -40,6 +40,11 @@ async function noteAfterWrite(): Promise<string | undefined> {
   return a1.resource.notes().find(({ effect }) => effect === "unsafe")?.text
 }
 
+async function passwordNote({ resource }: Server) {
+  await resource.monitor()
+  return resource.notes().find(({ topic }) => topic === "exposed-password")
+}
+
 const overTcp = () => a1.ask("SELECT pid FROM pg_stat_replication WHERE client_addr IS NOT NULL ORDER BY pid")
 
 it("[PG32] a base backup of a standby cannot stream under its name", async () => {
@@ -70,10 +75,15 @@ it("[PG32] a standby that is restarted by hand streams again after the next chec
 
 it("[PG32] after a start by hand, a restart by the agent keeps the password from copies again", async () => {
   await formPair()
+  expect([await passwordNote(a1), await passwordNote(a2)]).toEqual([undefined, undefined])
   a2.run("pg_ctl", "-D", a2.data, "-w", "stop")
   a2.startByHand()
-  await a2.resource.monitor()
+  expect(await passwordNote(a2)).toMatchObject({
+    effect: "info",
+    fix: expect.stringMatching(/^quorumbeat service restart \w+ a2$/),
+  })
   await a2.resource.operations.restart(undefined, signal)
+  expect(await passwordNote(a2)).toBeUndefined()
   await write(1)
   const copy = await takeSnapshot()
   copy.startByHand()

@@ -8,6 +8,7 @@
 import { statSync } from "node:fs"
 import { join } from "node:path"
 import { tryOr } from "../../../../protocol/result.ts"
+import type { Note } from "../../notes.ts"
 import type { Instance } from "../instance.ts"
 import { editOwned, readOwned, removeOwned } from "../owner.ts"
 import { dataDescriptor } from "../server.ts"
@@ -46,6 +47,19 @@ export function keepPasswordInReach(instance: Instance): void {
   const { source } = instance.settings()
   if (source.includes(throughDescriptor) && !hasDescriptor(instance))
     instance.change({ source: source.replace(throughDescriptor, name) })
+}
+
+/** No fault, because nothing is at risk until a copy is started. */
+export function noteOnExposedPassword(instance: Instance): Note | undefined {
+  const { source } = instance.settings()
+  const namesFile = [name, earlierName].some((file) => source.includes(file))
+  if (!namesFile || source.includes(throughDescriptor)) return undefined
+  const { service = "SERVICE", network } = instance.options
+  return {
+    effect: "info",
+    text: "was started by hand or by an older agent, so a snapshot of it could confirm writes in its place",
+    fix: `quorumbeat service restart ${service} ${network.node}`,
+  }
 }
 
 /** The `primary_conninfo` for a restart by the agent, after which the server has the descriptor again. */
