@@ -36,6 +36,7 @@ const firstYear = ["lifecycle-page", "routine-page", "plain-reboot"]
 const withContainers = [
   ...firstYear,
   "readme",
+  "readme-from-alone",
   "readme-own-witness",
   "each-format",
   "service-add",

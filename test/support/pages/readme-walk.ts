@@ -88,8 +88,8 @@ export class ReadmeWalk {
       const terminal = container.atTerminal(await this.#filled(command))
       this.#previous = terminal
       open.push(this.#attend(terminal, dialogue))
-      // `init` waits for the next step.
-      if (!command.startsWith("quorumbeat init") || command.includes("--alone")) await Promise.all(open)
+      // `init` and `invite` wait for the next step.
+      if (!/^quorumbeat (init|invite)/.test(command) || command.includes("--alone")) await Promise.all(open)
     }
   }
 
