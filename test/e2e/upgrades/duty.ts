@@ -15,7 +15,7 @@ import { inOneLine, isPage, isResolution, type Message, openPages } from "../../
 
 const limit = 120_000
 const patiently = { timeout: limit, interval: 500 }
-const checkNames = ["power", "disk", "fan", "heat"]
+const checkNames = ["power", "disk", "fan"]
 
 /** Each incident gets a page of its own, and soon. */
 const alertRules = `

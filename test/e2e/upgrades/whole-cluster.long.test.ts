@@ -33,8 +33,7 @@ it("[N1] [OR7] [SL7] [A23] 0.4.0 is upgraded and goes back without a lost write,
   await duty.order(programs.old, "service stop batch", ["stop batch"])
   await duty.order(programs.old, "node standby b2", ["standby b2", "stop batch"])
   await duty.order(programs.old, "service move web a2", ["move a2", "standby b2", "stop batch"])
-  // One incident lasts for the whole upgrade, and another for the way back. A single one would count as flapping after two
-  // restarts of its agent, and would be resolved ten minutes after the repair.
+  // This incident lasts for the whole upgrade and the way back.
   await duty.breakCheck("a1/power")
   await duty.expectAllKept("the start")
 
@@ -52,12 +51,9 @@ it("[N1] [OR7] [SL7] [A23] 0.4.0 is upgraded and goes back without a lost write,
     "stop batch",
   ])
   await step("new", primary, `${primary}/disk`)
-  await duty.repairCheck("a1/power")
 
   // An order that the new program has cancelled must not return with the old one.
   await duty.order(programs.new, "node online b2", ["manual batch", "move a2", "stop batch"])
-  await duty.expectAllResolved()
-  await duty.breakCheck("b1/heat")
   await cluster.quorumbeat("config", "check", cluster.layout.configFile)
   await step("old", "b2", "b2/fan")
   await step("old", "b1", "b1/fan")
@@ -74,7 +70,7 @@ it("[N1] [OR7] [SL7] [A23] 0.4.0 is upgraded and goes back without a lost write,
 
   await duty.breakCheck("b2/disk")
   await duty.repairCheck("b2/disk")
-  await duty.repairCheck("b1/heat")
+  await duty.repairCheck("a1/power")
   await duty.expectAllResolved()
 
   // After a blackout, orders and data can come only from what was stored.
