@@ -8,6 +8,7 @@ import { nodeId, serviceName, ticketName } from "../../../protocol/units.ts"
 import { type Plain, service, sitesOf, witness } from "../../support/config-builder.ts"
 import { change, changeableWorld } from "../../support/configurations.ts"
 import { configOf, selfLease } from "../../support/layouts.ts"
+import { statusAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 import { cutOffOwner, fencedJob } from "./fencing.ts"
 
@@ -107,9 +108,14 @@ test("[S2] a service that is added after a site failover gets no healthy node po
 })
 
 function threeFencedSites(seed: number, west = 1): World {
-  const nodes = Array.from({ length: 2 + west }, (_, index) => `n${index + 1}`)
+  return fencedSites(seed, { north: 1, south: 1, west })
+}
+
+function fencedSites(seed: number, sizes: Readonly<Record<string, number>>, more: Plain = {}): World {
+  const length = Object.values(sizes).reduce((sum, size) => sum + size)
+  const nodes = Array.from({ length }, (_, index) => `n${index + 1}`)
   const file = {
-    ...{ ...sitesOf({ north: 1, south: 1, west }), version: 1 },
+    ...{ ...sitesOf(sizes), ...more, version: 1 },
     fence: [{ name: "power", agent: "fence_apc", nodes }],
     service: [service("job", { proof: "operator" })],
   }
@@ -129,6 +135,8 @@ test.each([1, 2, 3])("[S15] a failover does not power off a healthy third site (
   world.run(90_000)
   expect(fencedIn(world)).toEqual(["n1"])
   expect(world.active("job")).toHaveLength(1)
+  const alerts = world.log.filter(({ event }) => event === "fence-needed" || event === "service-blocked")
+  expect(alerts.map(({ fields }) => fields.subject)).toEqual(["n1"])
 })
 
 test("[S2] of a third site, only the absent node is powered off", () => {
@@ -153,14 +161,75 @@ test("[S15] the wait for a third site's report is limited", () => {
   expect(waits()).toEqual([false])
 })
 
-test("[S15] a third site that runs the service is powered off", () => {
-  const world = threeFencedSites(1)
-  world.command(3, { kind: "maintenance-on", service: undefined, isLocal: true })
+/** Node 1 fails while these nodes run a copy that their agents leave alone. */
+function failOverBesideCopies(world: World, ...ids: readonly number[]): void {
+  for (const id of ids) world.command(id, { kind: "maintenance-on", service: undefined, isLocal: true })
   world.run(5_000)
-  world.startByHand(3, "job")
+  for (const id of ids) world.startByHand(id, "job")
   world.powerOff(1)
   world.run(90_000)
+}
+
+const blockedIn = (world: World) => world.log.filter(({ event }) => event === "service-blocked")
+
+test.each([1, 3])("[S15] a third site of %i with a copy stays on if the ticket needs its vote", (west) => {
+  const world = threeFencedSites(1, west)
+  failOverBesideCopies(world, 3)
+  expect(fencedIn(world)).toEqual(["n1"])
+  expect(world.host(2).running.size).toBe(0)
+  expect(statusAt(world, 2).rights.mandates).toMatchObject([{ held: true }])
+  expect(statusAt(world, 2).services).toMatchObject([{ state: "blocked", reason_code: "needs-confirmation" }])
+  expect(blockedIn(world).map(({ fields }) => fields.detail)).toEqual([expect.stringContaining("ticket")])
+
+  world.command(3, { kind: "maintenance-off", service: undefined, isLocal: true })
+  world.run(1_000)
+  // A real monitor reports the copy again at each interval.
+  world.event(nodeId(3), { kind: "service-found", service: serviceName("job") })
+  world.run(30_000)
+  expect(world.active("job")).toEqual([2])
+  expect(fencedIn(world)).toEqual(["n1"])
+})
+
+test("[S15] a third site with a copy is powered off once the first site votes again", () => {
+  const world = threeFencedSites(1)
+  failOverBesideCopies(world, 3)
+  expect(fencedIn(world)).toEqual(["n1"])
+  world.start(1)
+  world.run(60_000)
   expect(fencedIn(world)).toEqual(["n1", "n3"])
+  expect(world.active("job")).toEqual([2])
+})
+
+test.each([
+  { copies: [3], fenced: ["n1", "n3"] },
+  { copies: [3, 4], fenced: ["n1"] },
+])("[S15] five sites keep three votes, with copies on $copies", ({ copies, fenced }) => {
+  const world = fencedSites(1, { north: 1, south: 1, west: 1, east: 1, centre: 1 })
+  failOverBesideCopies(world, ...copies)
+  expect(fencedIn(world)).toEqual(fenced)
+})
+
+test.each([3, 4, 5])("[S15] of a split third site, only node %i without quorum is powered off", (alone) => {
+  const world = threeFencedSites(alone, 3)
+  for (const other of [3, 4, 5]) if (other !== alone) world.cut(alone, other)
+  world.run(30_000)
+  world.powerOff(1)
+  world.run(90_000)
+  expect(fencedIn(world)).toEqual(["n1", `n${alone}`])
+  expect(world.active("job")).toEqual([2])
+  expect(world.violations).toEqual([])
+})
+
+test.each([1, 2, 3])("[S15] of a split pair, the half that votes stays on (seed %i)", (seed) => {
+  const world = fencedSites(seed, { north: 1, south: 1, west: 2 }, { witness })
+  world.cut(3, 4)
+  world.run(60_000)
+  const loser = statusAt(world, 3).rights.voice.held ? "n4" : "n3"
+  world.powerOff(1)
+  world.run(90_000)
+  expect(fencedIn(world)).toEqual(["n1", loser])
+  expect(world.active("job")).toEqual([2])
+  expect(blockedIn(world)).toEqual([])
 })
 
 test("[S2] a site does not clear a node on which the service was started by hand in maintenance", () => {

@@ -36,7 +36,7 @@ import { currentAssignment } from "../replicas/sets.ts"
 import { canBeReset } from "../resets/failed-stop.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
-import { isCleared } from "../strays/cleared.ts"
+import { fencingOf, isCleared } from "../strays/cleared.ts"
 import { candidacyOf, failbackOf, noNodeAble, type Round, targetOf } from "./candidates.ts"
 import { isOperatorNeeded } from "./fencing.ts"
 import type { Reason, RevokeReason } from "./reasons.ts"
@@ -369,7 +369,9 @@ export function reasonOf(
     case "revoke":
       return { code: placement.reason }
     case "blocked": {
-      const code = placement.nodes.some((id) => isOperatorNeeded(node, id)) ? "needs-confirmation" : "fencing"
+      const { spared } = fencingOf(node, service, placement.nodes, node.steppedAt)
+      const needsOperator = spared.length > 0 || placement.nodes.some((id) => isOperatorNeeded(node, id))
+      const code = needsOperator ? "needs-confirmation" : "fencing"
       return { code, nodes: placement.nodes.map((id) => nameOf(node, id)) }
     }
     case "turn-off":

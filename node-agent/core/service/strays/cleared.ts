@@ -13,6 +13,7 @@ import type { RemoteSite, TicketState } from "../../ticket/state.ts"
 import { currentAssignment } from "../replicas/sets.ts"
 import type { ServiceState } from "../state.ts"
 import { findingsOf } from "./findings.ts"
+import { isSplitOff, neededVoters } from "./needed-voters.ts"
 
 type Heartbeat = SiteMessage & { readonly kind: "heartbeat" }
 
@@ -72,6 +73,18 @@ export function clearedIn(node: ServiceState, { cleared, checksum }: Heartbeat):
   )
 }
 
+/** Of the nodes that block a service: those to power off now, and those whose votes forbid that. */
+export function fencingOf(
+  node: ServiceState,
+  service: ServiceConfig,
+  blockers: readonly NodeId[],
+  now: Instant,
+): { readonly targets: readonly NodeId[]; readonly spared: readonly NodeId[] } {
+  const due = blockers.filter((id) => !maySoonBeCleared(node, service, id, now))
+  const spared = neededVoters(node, due, now)
+  return { targets: due.filter((id) => !spared.includes(id)), spared }
+}
+
 /** Time in ms for a site to learn the new ticket epoch and to report, even if it has just started. */
 const reportTimeMax = millis(20_000)
 
@@ -85,10 +98,12 @@ export function maySoonBeCleared(
   id: NodeId,
   now: Instant,
 ): boolean {
-  const gainedAt = node.tickets.get(service.ticket)?.gainedAt
+  // In the step that completes the majority, the gain is not recorded yet.
+  const gainedAt = node.tickets.get(service.ticket)?.gainedAt ?? now
   const site = node.sites.get(siteOf(node, id) ?? node.self.site)
-  if (gainedAt === undefined || site === undefined || !isPresentElsewhere(node, id)) return false
-  return !site.active.has(service.name) && now < after(gainedAt, reportTimeMax)
+  if (site === undefined || now >= after(gainedAt, reportTimeMax)) return false
+  if (isSplitOff(node, site, now)) return !site.members.includes(id)
+  return isPresentElsewhere(node, id) && !site.active.has(service.name)
 }
 
 export function isCleared(

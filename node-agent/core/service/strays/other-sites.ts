@@ -1,17 +1,15 @@
 /** Copies at standby sites. The holder fences a node that such a site cannot do without (SPEC S39.5). */
 
-import { winsTicket } from "../../../../protocol/configuration/votes.ts"
-import type { Instant, NodeId, ServiceName, SiteId } from "../../../../protocol/units.ts"
+import type { NodeId, ServiceName } from "../../../../protocol/units.ts"
 import type { Stray } from "../../link/standby-report.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
-import { isHeard, isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
-import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
+import { isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { fenceNodes, vouchedNow } from "../coordinator/fencing.ts"
 import { hasFailedStops, isRunning, strayOn } from "../coordinator/stuck.ts"
 import { canBeSpared } from "../coordinator/unstoppable.ts"
 import { hasOwnerElsewhere } from "../dual-active.ts"
-import { sitesOfTicket } from "../replicas/readiness.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
+import { keepsTicketsWithout } from "./needed-voters.ts"
 
 /** For the coordinator's heartbeat. */
 export function indispensableStray(node: ServiceState): Stray | undefined {
@@ -33,7 +31,7 @@ export function fenceStrayElsewhere(step: ServiceStep): void {
     if (stray === undefined || silent || vouchedNow(node, stray.node).incarnation > stray.incarnation)
       continue
     // One site at a time, because each takes its votes with it.
-    if (runsHere(node, stray.service) && keepsTicketsWithout(node, site, now))
+    if (runsHere(node, stray.service) && keepsTicketsWithout(node, [site], now))
       return fenceNodes(step, [stray.node])
   }
 }
@@ -43,17 +41,6 @@ function runsHere({ config, view, ordered }: ServiceState, name: ServiceName): b
   return (
     service !== undefined && view !== undefined && isRunning(view, service) && !isInMaintenance(ordered, name)
   )
-}
-
-function keepsTicketsWithout(node: ServiceState, lost: SiteId, now: Instant): boolean {
-  const hasWitness = node.health.uplink === "ok" && node.witness.quarantine === undefined
-  return [...node.tickets.values()].every((state) => {
-    if (!needsTicket(node, state.ticket) || !holdsTicket(node, state, now)) return true
-    const voters = sitesOfTicket(node, state.ticket).filter(
-      (site) => site === node.self.site || (site !== lost && isHeard(node, site)),
-    )
-    return winsTicket(node.config, state.ticket, voters, hasWitness)
-  })
 }
 
 /** A service whose ticket is here, and which the site of a live node still reports as active (SPEC O3). */
