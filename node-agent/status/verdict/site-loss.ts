@@ -74,6 +74,7 @@ function remedyFor(
   if (loss.outcome === "survived") return undefined
   const { cause, about_site: site, about_nodes: nodes = [] } = loss
   const there = (commands: Advice): Advice => remedy`At site ${site}: ${commands}`
+  const lookThere = remedy`Run ${command("quorumbeat status")} at site ${site}.`
   switch (cause) {
     case "one-site":
     case "asynchronous":
@@ -105,10 +106,12 @@ function remedyFor(
     case "standby":
       return there(onlineCommands(nodes))
     case "unable":
+      // The reason for a doubt already names the command that ends it.
+      return loss.outcome === "unknown" ? undefined : lookThere
     case "configuration-differs":
     case "witness-unreachable":
     case "witness-unconfirmed":
-      return remedy`Run ${command("quorumbeat status")} at site ${site}.`
+      return lookThere
     case "ticket-shared":
       return `Give ${service} its own ticket.`
     case "older-agents":

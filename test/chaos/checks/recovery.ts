@@ -12,9 +12,11 @@ export const recovery: CheckOf = (scene) => ({
     const from = now()
     await until("not everything runs", runsWithin, () => notRunning(scene))
     scene.say(`  everything runs after ${((now() - from) / 1_000).toFixed(1)} s`)
+    await cleanUpAsAdvised(scene)
   },
   async end() {
     await until("not every incident is closed", closedWithin, async () => [
+      ...(await cleanUpAsAdvised(scene)),
       ...(await notRunning(scene)),
       ...(await Promise.all(scene.cluster.agents.map((agent) => agent.complaints()))).flat(),
       ...(await incidentsAtWitness(scene))
@@ -24,6 +26,21 @@ export const recovery: CheckOf = (scene) => ({
     scene.say("  all nodes are healthy, and every incident is closed")
   },
 })
+
+/**
+ * A database's failures at the standby site degrade the status for an hour, unless an operator clears them
+ * (SPEC S31.8). Resolves with the reasons that gave this advice.
+ */
+async function cleanUpAsAdvised({ cluster, operator }: Scene): Promise<readonly string[]> {
+  const reasons: string[] = []
+  for (const agent of cluster.agents)
+    for (const { name, site_loss: loss } of (await agent.status())?.status.services ?? []) {
+      if (loss?.outcome !== "unknown" || !loss.reason.includes(`service cleanup ${name}`)) continue
+      reasons.push(loss.reason)
+      await operator.type(agent, ["service", "cleanup", name])
+    }
+  return reasons
+}
 
 /** The start of a course. */
 export function started(scene: Scene): Promise<void> {

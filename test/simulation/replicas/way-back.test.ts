@@ -1,10 +1,11 @@
 /** Each step of a switchover fails in turn, and the service returns to the old primary (SPEC RS41, RS42). */
 import { describe, expect, test } from "vitest"
 import { failuresOn } from "../../../node-agent/core/replicated/apply.ts"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import type { Plain } from "../../support/config-builder.ts"
 import { configOf, type LayoutName } from "../../support/layouts.ts"
-import { statusAt } from "../world/status.ts"
+import { answerAt, statusAt } from "../world/status.ts"
 import type { World } from "../world/world.ts"
 import { ledger, moveTicket, setAt } from "./setup.ts"
 import {
@@ -256,3 +257,29 @@ test.each([
   world.run(5_000)
   expect(outcomes()).toEqual(["survived"])
 })
+
+test.each(["cleanup", "expiry"])(
+  "[S31] a failed start at the other site degrades both until its %s",
+  (end) => {
+    const keys = { other_sites: "in-sync", failure_timeout_s: 120 }
+    const world = beforeSwitchover(configOf("2x1", withPooler(undefined, keys)))
+    const expectShown = (kind: string, loss: object, event: string): void => {
+      for (const id of [1, 2]) {
+        expect(statusAt(world, id).services[0]?.site_loss).toMatchObject(loss)
+        expect(judge(answerAt(world, id)).kind).toBe(kind)
+      }
+      expect(world.log.findLast((entry) => /^service-(exposed|covered)$/.test(entry.event))?.event).toBe(
+        event,
+      )
+    }
+    breakPooler(world, [2])
+    switchOver(world, 2)
+    expectReturn(world)
+    world.run(20_000)
+    const reason = expect.stringMatching(/failed on n2 .*quorumbeat service cleanup ledger/)
+    expectShown("degraded", { outcome: "unknown", reason }, "service-exposed")
+    if (end === "cleanup") world.command(2, { kind: "service-cleanup", service: ledger })
+    world.run(end === "cleanup" ? 5_000 : 120_000)
+    expectShown("healthy", { outcome: "survived" }, "service-covered")
+  },
+)

@@ -1,5 +1,5 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import type { NodeId } from "../../../../protocol/units.ts"
+import type { NodeId, ServiceName } from "../../../../protocol/units.ts"
 import { runsPrechecks } from "../../../../protocol/version.ts"
 import { versionWith } from "../../link/session.ts"
 import { failuresOn } from "../../replicated/apply.ts"
@@ -16,10 +16,13 @@ export function doubtAbout(node: ServiceState, { name }: ServiceConfig, id: Node
   const flaw = flawText(node, name, id)
   if (flaw !== undefined) return flaw
   const record = node.ordered.services.find(({ service }) => service === name)
-  if (record !== undefined && failuresOn(record, id) > 0)
-    return `${name} has failed on ${nameOf(node, id)} and may fail again (once repaired, run there: quorumbeat service cleanup ${name})`
+  if (record !== undefined && failuresOn(record, id) > 0) return mayFailAgain(name, nameOf(node, id))
   const version = id === node.self.id ? runsPrechecks : (versionWith(node.sessions, id) ?? runsPrechecks)
   return version < runsPrechecks
     ? `${nameOf(node, id)} has an older agent, which does not check whether it could run ${name}`
     : undefined
+}
+
+export function mayFailAgain(name: ServiceName, nodes: string): string {
+  return `${name} has failed on ${nodes} and may fail again (once repaired, run there: quorumbeat service cleanup ${name})`
 }

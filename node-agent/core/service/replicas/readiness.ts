@@ -17,7 +17,7 @@ import { elapsed, type Instant, type NodeId, type SiteId } from "../../../../pro
 import { outageOfSites } from "../../quorum/path-dependencies.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
 import { witnessDoubt, witnessTrouble } from "../../quorum/witness-trouble.ts"
-import { isInStandby } from "../../replicated/apply.ts"
+import { failuresOn, isInStandby } from "../../replicated/apply.ts"
 import { haveSameConfiguration } from "../../ring/marks.ts"
 import type { Readiness, Unreadiness } from "../../step/replica.ts"
 import { nameOf } from "../../step/step.ts"
@@ -70,9 +70,10 @@ export function readinessHere(
     heldBack(node, service, now) ??
     (nodes.length === 0 ? noEligibleNode(node, here, excluded) : undefined) ??
     voterTrouble(node, service, lost)
-  return trouble === undefined
-    ? { kind: "ready", nodes, isAwake: reported.isAwake }
-    : { kind: "unready", ...trouble }
+  if (trouble !== undefined) return { kind: "unready", ...trouble }
+  const record = node.ordered.services.find((each) => each.service === service.name)
+  const hasFailed = record !== undefined && nodes.every((id) => failuresOn(record, id) > 0)
+  return { kind: "ready", nodes, isAwake: reported.isAwake, ...(hasFailed && { hasFailed }) }
 }
 
 /** Heartbeat intervals after which a site's report is stale: one may be lost, and the next one late. */

@@ -6,6 +6,7 @@
  * - The configuration allows a failover to another site.
  * - The in-sync set (the nodes with every acknowledged write) has a node at another site.
  * - That site has recently said that it would take over (`readiness.ts`). A missing report gives `unknown`.
+ * - One of its nodes that could take over has no counted failure of the service.
  * - No instance reports a fault that would hinder the failover.
  * - No site without the data may win the *ticket* (the right of one site to run its services) for the sake of
  *   another service.
@@ -30,6 +31,7 @@ import { silentVoters } from "../../ticket/set-voters.ts"
 import { witnessVoter } from "../../ticket/votes.ts"
 import { mayBeAwake } from "../../ticket/waking.ts"
 import { siteTakeoverOf } from "../grade.ts"
+import { mayFailAgain } from "../plan/doubts.ts"
 import { whyUnreachable } from "../pointers/reach.ts"
 import type { ServiceState } from "../state.ts"
 import { failoverHindrance } from "./instance-notes.ts"
@@ -168,6 +170,10 @@ function outcomeAt(
   // The site would take over, but serve no client.
   if (reasons[0] !== undefined && reasons.every(Boolean))
     return described(node, { cause: "unable", reason: reasons[0] }, site)
+  if (reported.hasFailed === true) {
+    const reason = mayFailAgain(service.name, namesOf(config, nodes))
+    return { outcome: "unknown", cause: "unable", reason, about_site: site }
+  }
   return {
     outcome: "survived",
     next_site: site,
