@@ -134,6 +134,8 @@ const bannedCalls: readonly {
       ...["test/support/runner/own-machine.ts", "test/support/needs.ts"],
       // This enters a network namespace inside a virtual machine.
       "test/vm/nfs.ts",
+      // Services on a Machine enter network namespaces of their own.
+      "test/e2e/virtual-ips/ungated-sockets.test.ts",
     ],
     instead: "a Machine",
   },
