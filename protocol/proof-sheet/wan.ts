@@ -3,7 +3,13 @@
  * Tests compare each figure with simulated clusters.
  */
 
-import { leaseRenewal, postTimeout, voteRenewal, wakingShare } from "../configuration/checks/timings.ts"
+import {
+  firstTicketTtl,
+  leaseRenewal,
+  postTimeout,
+  voteRenewal,
+  wakingShare,
+} from "../configuration/checks/timings.ts"
 import type { ClusterConfig } from "../configuration/cluster.ts"
 import { metroTimings } from "../configuration/profiles.ts"
 import { isWitnessVoter } from "../configuration/votes.ts"
@@ -28,12 +34,6 @@ function assumedRoundTrip(config: ClusterConfig): number {
 }
 
 /**
- * In ms. If answers take longer than the interval of the regular posts, simulated clusters can pause this
- * much before the calculated limit.
- */
-const overlapMargin = 30
-
-/**
  * The longest time in ms that the witness may take for each answer, without a pause in a healthy cluster
  * whose WAN is cut in both directions. Undefined if the witness votes for no ticket.
  */
@@ -49,14 +49,15 @@ export function slowestWitness(
   const atRenewal = Math.ceil(((1 - wakingShare.heard) * t.mandateTtl) / renewal) * renewal
   const atSilence = Math.max((1 - wakingShare.silent) * t.mandateTtl, renewal + roundTrip + t.wanSilent)
   const waking = t.mandateTtl - Math.min(atRenewal, atSilence)
+  // Votes stay brief until two slow answers have arrived (SPEC W31).
+  const ttl = firstTicketTtl(config)
   // A renewal needs the tag of the previous answer (SPEC W4), and may wait for a post that lacks it.
-  const renewing = Math.min((t.voiceTtl - postTimeout - renewal) / 2, t.voiceTtl / 2 - renewal)
-  const sustained = Math.max(renewing, t.voiceTtl / 3 - renewal)
+  const renewing = Math.min((ttl - postTimeout - renewal) / 2, ttl / 2 - renewal)
+  const sustained = Math.max(renewing, ttl / 3 - renewal)
   const hasRing = sites.some((site) => nodes.filter((node) => node.site === site).length > 1)
   const toOwner = (hasRing ? orderTime(config) : 0) + t.lateness + restMax
   const limit = Math.min(waking, sustained, answerMax) * (1 - t.rho)
-  const margin = limit > t.summaryInterval ? overlapMargin : 0
-  return Math.max(0, Math.floor(limit - toOwner - margin))
+  return Math.max(0, Math.floor(limit - toOwner))
 }
 
 /** The longest WAN outage in ms that never wakes the witness's vote: it costs one vote at most. */

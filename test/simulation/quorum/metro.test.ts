@@ -120,16 +120,16 @@ describe("[M12] the slowest witness", () => {
   })
 
   const brief = { mandate_ttl_ms: 4_000, wan_silent_ms: 3_000 }
+  const fullVotes = { witness: { ...witness, brief_votes: "never" } }
   // `slack` is the budget for lateness, the token and the gate, which this world does not use up.
   test.each([
     { size: 1, holder: "south", more: { ...metro, ...shortVote }, slack: 90 },
     { size: 2, holder: "north", more: { ...metro, ...shortVote }, slack: 110 },
-    // The figure has 30 ms in reserve for overlapping posts, which this case does not need.
-    { size: 2, holder: "south", more: { timings: brief }, slack: 140 },
+    { size: 2, holder: "south", more: { ...fullVotes, timings: brief }, slack: 110 },
     // The other site may fall silent up to 75 ms sooner, depending on when it sent its last heartbeat.
     { size: 1, holder: "north", more: { ...metro, timings: { mandate_ttl_ms: 1_200 } }, slack: 165 },
     // A regular post may wake the vote 100 ms before the next renewal does.
-    { size: 1, holder: "north", more: { timings: { ...brief, renewal_ms: 400 } }, slack: 180 },
+    { size: 1, holder: "north", more: { ...fullVotes, timings: { ...brief, renewal_ms: 400 } }, slack: 180 },
     // Renewals of the witness's vote are the limit. Whether they are late depends on their timing.
     { size: 1, holder: "north", more: {}, slack: 1_800 },
   ])("$size nodes a site, $more: survived, and not $slack ms more", ({ size, holder, more, slack }) => {
@@ -142,6 +142,12 @@ describe("[M12] the slowest witness", () => {
       settle(world, phase)
     }
     expect(pausesWith(world, slowest + slack)).toBe(true)
+  })
+
+  test.each([4_000, 4_400, 5_000])("holds while votes are brief, with mandate_ttl_ms = %i", (ttl) => {
+    const config = clusterOf(1, { timings: { ...brief, mandate_ttl_ms: ttl, voice_ttl_ms: 20_000 } })
+    for (const phase of [0, 430, 860])
+      expect(pausesWith(settled(config, phase), (slowestWitness(config, 10) ?? 0) + restMax)).toBe(false)
   })
 
   test("holds on the slowest WAN that metro allows", () => {
