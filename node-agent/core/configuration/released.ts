@@ -57,7 +57,9 @@ function mustWait(node: ChangeState, giver: Holding, taker: Holding, site: SiteI
   if (areRivals(giver, taker)) return true
   const { service, proof } = giver
   if (proof === undefined || node.config.services.some(({ name }) => name === service)) return false
-  return overlap(giver, taker) && (proof === "self-lease" ? hasConfiguration(node, site) : proof !== "gate")
+  if (proof === "self-lease") return overlap(giver, taker) && hasConfiguration(node, site)
+  // A command with other arguments has another key, but may well start the same program on the same data.
+  return proof !== "gate" && (taker.service === service || overlap(giver, taker))
 }
 
 function whyHeld(node: ChangeState, { holding }: Release, holder: NodeConfig): string {

@@ -179,13 +179,20 @@ test("[LC8] a site that never had the ticket does not start the service under an
   expect(apply(world, south, two(2))).toContain("version 2 is active")
 })
 
-test("[LC8] a service that another site removed has an uncertain owner when it comes back", () => {
+test("[LC8] a service that another site removed has an uncertain owner when it comes back", async () => {
+  // Agents of 0.4.0 let the service return with another command, without waiting for its old nodes.
+  const byResourceOnly: Patch = {
+    file: "node-agent/core/configuration/released.ts",
+    find: "taker.service === service || ",
+    replace: "",
+  }
+  const engine = (await importPatched("test/simulation/world/world.ts", [byResourceOnly])) as Worlds
   const plain = (version: number, ...services: readonly Plain[]): Plain => ({
     ...sitesOf({ north: 1, south: 3, west: 1 }),
     ...{ version, witness, timings: calmRing, service: services },
   })
   const operated = service("ledger", { proof: "operator" })
-  const world = started(plain(1, operated))
+  const world = started(plain(1, operated), engine)
   const confirm = (at: number, ...ids: readonly number[]) => {
     for (const id of ids) world.command(at, { kind: "fence-confirm", node: nodeId(id) })
   }
