@@ -9,6 +9,7 @@ export type FailoverReason =
   | { readonly code: "voter-needs-witness" | "claimant-may-not-run"; readonly site: string }
   | { readonly code: "sites-unreachable" | "state-lost"; readonly names: readonly string[] }
   | { readonly code: "ticket-by-witness" | "too-few-votes" | "earlier-holder"; readonly ticket: string }
+  | { readonly code: "witness-ahead"; readonly ticket: string }
   | { readonly code: "vote-not-renewed"; readonly ticket: string; readonly names: readonly string[] }
   | { readonly code: "cannot-store"; readonly node: string }
   | { readonly code: "placement"; readonly reason: Reason }
@@ -64,6 +65,8 @@ export function failoverText(reason: FailoverReason, from: Viewpoint = onThisNod
       return `too few votes are left for ticket ${reason.ticket}`
     case "earlier-holder":
       return `the witness's vote would be needed, and may still be bound to an earlier holder of ticket ${reason.ticket}`
+    case "witness-ahead":
+      return `the witness would refuse its vote, because it remembers another claim of ticket ${reason.ticket}; move the ticket to another site once`
     case "vote-not-renewed":
       return `the vote of ${reason.names.join(" and ")} for ticket ${reason.ticket} has not been renewed`
     case "cannot-store":

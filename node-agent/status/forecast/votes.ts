@@ -192,6 +192,9 @@ function boundElsewhere({ node, now }: SiteSnapshot, { ticket }: ServiceConfig):
   const epoch = node.tickets.get(ticket)?.epoch ?? 0
   const watch = node.witness.watches.get(ticketLease(ticket))
   const { lease } = watch ?? {}
+  const isOfOther = lease?.holder?.kind === "site" && lease.holder.site !== node.self.site
+  if (watch !== undefined && (watch.epoch > epoch || (watch.epoch === epoch && isOfOther)))
+    return { code: "witness-ahead", ticket }
   const isFree = lease !== undefined && lease.epoch < epoch && (!lease.holder || lease.ttl <= restTtl)
   return (watch?.epoch === epoch || isFree) && (node.witness.believeFrom ?? now) <= now
     ? undefined

@@ -206,9 +206,11 @@ function earlierLineage(config: ClusterConfig): string | undefined {
   untilAllInSync(world, 1)
   world.powerOff(1, 2)
   for (const id of [1, 2]) world.loseDisk(id)
+  world.witnessUp = false
   world.start(1, 2)
   must(writesAt(world, "north"), "the service did not start again")
   untilAllInSync(world, 1)
+  world.witnessUp = true
   for (const id of [1, 2]) acceptWitness(world, id)
   world.run(30_000)
   const isKept = world.active(ledger)[0] === 1 && setAt(world, 1).length === 2
