@@ -10,10 +10,10 @@ import { oldTermsOf } from "../../ticket/edited-services.ts"
 import { isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { assignsNothingThrough } from "../../ticket/set-reports.ts"
 import type { RemoteSite, TicketState } from "../../ticket/state.ts"
+import { isSplitOff, neededVoters } from "../coordinator/needed-voters.ts"
 import { currentAssignment } from "../replicas/sets.ts"
 import type { ServiceState } from "../state.ts"
 import { findingsOf } from "./findings.ts"
-import { isSplitOff, neededVoters } from "./needed-voters.ts"
 
 type Heartbeat = SiteMessage & { readonly kind: "heartbeat" }
 

@@ -5,11 +5,11 @@ import type { Stray } from "../../link/standby-report.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { fenceNodes, vouchedNow } from "../coordinator/fencing.ts"
+import { keepsTicketsWithout } from "../coordinator/needed-voters.ts"
 import { hasFailedStops, isRunning, strayOn } from "../coordinator/stuck.ts"
 import { canBeSpared } from "../coordinator/unstoppable.ts"
 import { hasOwnerElsewhere } from "../dual-active.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
-import { keepsTicketsWithout } from "./needed-voters.ts"
 
 /** For the coordinator's heartbeat. */
 export function indispensableStray(node: ServiceState): Stray | undefined {

@@ -7,8 +7,8 @@ import { isHeard, siteOf } from "../../ticket/in-sync-sites.ts"
 import { witnessPathAt } from "../../ticket/reports/standby-reports.ts"
 import type { RemoteSite, TicketState } from "../../ticket/state.ts"
 import { holdsTicket, needsTicket, votesStatus } from "../../ticket/votes.ts"
-import { hasDevice, vouchedNow } from "../coordinator/fencing.ts"
 import type { ServiceState } from "../state.ts"
+import { hasDevice, vouchedNow } from "./fencing.ts"
 
 /** The targets that have to stay on. They are judged together, because a start needs all of them fenced. */
 export function neededVoters(
