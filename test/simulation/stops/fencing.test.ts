@@ -161,6 +161,16 @@ test("[S15] the wait for a third site's report is limited", () => {
   expect(waits()).toEqual([false])
 })
 
+test("[S15] a failover does not wait for the report of a minority, which cannot make one", () => {
+  const world = fencedSites(1, { north: 3, south: 1, west: 1 })
+  for (const id of [1, 2]) world.powerOff(id)
+  expect(world.runUntil(() => fencedIn(world).includes("n1"), 90_000)).toBe(true)
+  world.run(10_000)
+  expect(fencedIn(world)).toEqual(["n1", "n2", "n3"])
+  expect(world.active("job")).toHaveLength(1)
+  expect(world.violations).toEqual([])
+})
+
 /** Node 1 fails while these nodes run a copy that their agents leave alone. */
 function failOverBesideCopies(world: World, ...ids: readonly number[]): void {
   for (const id of ids) world.command(id, { kind: "maintenance-on", service: undefined, isLocal: true })

@@ -1,6 +1,7 @@
 /** If a site reports a service as stopped on all its members, they need no fencing for it (SPEC S2.6). */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { viewStanding } from "../../../../protocol/configuration/votes.ts"
 import { after, type Instant, millis, type NodeId } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
@@ -103,6 +104,8 @@ export function maySoonBeCleared(
   const site = node.sites.get(siteOf(node, id) ?? node.self.site)
   if (site === undefined || now >= after(gainedAt, reportTimeMax)) return false
   if (isSplitOff(node, site, now)) return !site.members.includes(id)
+  // Only a site with quorum reports.
+  if (viewStanding(node.config, site.site, site.members).kind === "minority") return false
   return isPresentElsewhere(node, id) && !site.active.has(service.name)
 }
 
