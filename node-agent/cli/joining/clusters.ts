@@ -3,10 +3,12 @@
 import { existsSync } from "node:fs"
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
-import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
+import { defaultPaths } from "../../../protocol/default-paths.ts"
+import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import type { NodeReport } from "../../control/history/answers.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { ringKeyCompanions } from "../../host/files/ring-keys.ts"
+import { loadState } from "../../host/files/state.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import type { NewNode } from "../../host/joining/new-node.ts"
 import { Listener } from "../../host/joining/reach.ts"
@@ -143,18 +145,33 @@ export class RunningCluster {
 /** A cluster that has never run, of which this is the only node. */
 export class NewCluster {
   readonly #files: ClusterFiles
+  readonly #stateDirectory: string
   readonly #listeners: Listener[] = []
 
-  constructor(files: ClusterFiles) {
+  constructor(files: ClusterFiles, stateDirectory: string = defaultPaths.state) {
     this.#files = files
+    this.#stateDirectory = stateDirectory
   }
 
   async configuration(): Promise<ClusterConfig> {
     const config = readConfiguration(this.#files.configFile)
-    if (config.nodes.length === 1) return config
-    const message =
-      "no agent is running here, and a third node can only join a running cluster; start the agent first"
-    throw failure(message)
+    if (config.nodes.length > 1)
+      throw failure(
+        "no agent is running here, and a third node can only join a running cluster; start the agent first",
+      )
+    if (this.#mayHaveChangedLive(config))
+      throw failure(
+        "no agent answers here, and only a running agent can add a node to a cluster that has been changed; start the agent, and repeat the command when `quorumbeat status` answers",
+      )
+    return config
+  }
+
+  /** The agent would then ignore the edited file (SPEC LC7.1), and go on alone beside the new node. */
+  #mayHaveChangedLive({ name, version }: ClusterConfig): boolean {
+    const loaded = loadState(this.#stateDirectory, name, this.#files.self.id)
+    if (loaded.kind !== "ok") return version > 1
+    const { document = null, prepared = null } = loaded.state.configuration ?? {}
+    return document !== null || prepared !== null
   }
 
   async open(): Promise<void> {
@@ -164,7 +181,15 @@ export class NewCluster {
       ...(first === undefined ? [] : [first]),
       ...others.filter(({ host }) => hasAddress(host)),
     ])
-      this.#listeners.push(await Listener.open(link))
+      try {
+        this.#listeners.push(await Listener.open(link))
+      } catch (cause) {
+        this.close()
+        if (codeOf(cause) !== "EADDRINUSE") throw cause
+        throw failure(
+          `UDP port ${link.port} of ${link.host} is in use by another program, or by an agent that is still starting; in that case, repeat the command when \`quorumbeat status\` answers`,
+        )
+      }
   }
 
   close(): void {

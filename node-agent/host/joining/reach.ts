@@ -46,8 +46,9 @@ export class Listener {
   static open({ host, port }: Place): Promise<Listener> {
     return new Promise((resolve, reject) => {
       const socket = socketFor(host)
-      socket.once("error", reject)
-      socket.bind(port, host, () => resolve(new Listener(socket)))
+      const fail = (cause: Error): void => void socket.close(() => reject(cause))
+      socket.once("error", fail)
+      socket.bind(port, host, () => resolve(new Listener(socket.off("error", fail).on("error", reject))))
     })
   }
 
