@@ -8,7 +8,7 @@ import type { Severity } from "../witness/summaries.ts"
 import { catalogueOf, type Entry, ends, happens, lastsMs, noted, opens } from "./entry.ts"
 import { seeStatus, statusKinds } from "./status-kinds.ts"
 
-const restoreReplicas = "Bring its other nodes back. `quorumbeat status` shows the replication lag."
+const restoreReplicas = "`quorumbeat status` shows whether its other nodes are down or catching up."
 const acceptWitness =
   "Make sure that the old witness is gone, and that each absent node is off or has the same configuration version. Then run `quorumbeat witness accept` at each site."
 const clockRate = "how-to/recover/node.md#a-clock-runs-at-a-wrong-rate"
@@ -38,7 +38,7 @@ export const catalogue = catalogueOf({
   }),
   "site-silent": opens("critical", "site", "is silent: none of its nodes reaches the witness", {
     advice:
-      "Its services may still be running. Run `quorumbeat status` on one of its nodes, then check its uplink and power.",
+      "Check the power and the uplink of its machines, and run `quorumbeat status` there. Any services may still be running.",
     despiteSilentSite: true,
   }),
   "site-back": ends(["site-silent"], "site", "reaches the witness again"),

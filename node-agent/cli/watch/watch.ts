@@ -70,7 +70,7 @@ async function add(name: string, table: string, runtimeDirectory: string): Promi
     noteConfiguration(active)
   } else
     throw usageFailure(
-      `check ${name} already exists with other settings: change it with quorumbeat config apply FILE, or remove it first`,
+      `check ${name} already exists with other settings: run \`quorumbeat watch remove ${name}\` first, or change it with \`quorumbeat config apply FILE\``,
     )
   const results = await waitingFor(`the first result of ${name}`, () => firstResults(name, runtimeDirectory))
   if (results.length === 0) print(`no running node of this site has check ${name}`)
