@@ -12,12 +12,15 @@ import {
   type ServiceName,
   type SiteId,
 } from "../../../protocol/units.ts"
+import { changesUnstarted } from "../../../protocol/version.ts"
 import { isOffByForce } from "../quorum/force-rules.ts"
 import { isStoppedEverywhere } from "../replicated/apply.ts"
 import { isConfirmedOff } from "../replicated/confirmations.ts"
+import { ringVersion } from "../ring/token.ts"
 import type { CommandResult } from "../step/effects.ts"
 import { refused } from "../step/effects.ts"
 import { differing, mergedTerms, type ServiceTerms, termsIn } from "../step/service-terms.ts"
+import { areOtherSitesFenced } from "../ticket/earlier-owners.ts"
 import { needsTicket, ticketUntil } from "../ticket/votes.ts"
 import { siteWithout } from "./other-sites.ts"
 import type { ChangeState } from "./state.ts"
@@ -58,7 +61,12 @@ export function isOver(node: ChangeState, name: ServiceName): boolean {
   const service = node.config.services.find((each) => each.name === name)
   const state = service === undefined ? undefined : node.tickets.get(service.ticket)
   if (record === undefined || service === undefined || state === undefined) return false
-  const isProved = !needsTicket(node, state.ticket) || record.provenAt === state.epoch
+  const isProved =
+    !needsTicket(node, state.ticket) ||
+    record.provenAt === state.epoch ||
+    (node.ring !== undefined &&
+      ringVersion(node) >= changesUnstarted &&
+      areOtherSitesFenced(node, { service, record, ticket: state }))
   const isOpen = (id: NodeId) => !isConfirmedFor(node, name, id)
   // Members report whether they run it. If all others that may run it are confirmed, no owner is uncertain.
   const others = node.config.nodes.filter(({ id, site }) => {

@@ -1,7 +1,8 @@
 /** What the status says while a node is being fenced. */
 
 import { expect, test } from "vitest"
-import { clearedIn, isCleared, maySoonBeCleared } from "../../../node-agent/core/service/strays/cleared.ts"
+import { clearedIn, maySoonBeCleared } from "../../../node-agent/core/service/strays/cleared.ts"
+import { isCleared } from "../../../node-agent/core/ticket/earlier-owners.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { statusOf } from "../../../node-agent/status/report/status.ts"
 import { nodeId, serviceName, ticketName } from "../../../protocol/units.ts"

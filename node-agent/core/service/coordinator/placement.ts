@@ -7,17 +7,14 @@
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindIn } from "../../../../protocol/configuration/kind.ts"
-import { after, type Instant, instant, type Millis, millis, type NodeId } from "../../../../protocol/units.ts"
+import { after, type Instant, instant, type NodeId } from "../../../../protocol/units.ts"
 import { isBeingReplaced } from "../../configuration/change.ts"
 import { isHeld } from "../../configuration/holds.ts"
 import { isOffByForce } from "../../quorum/force-rules.ts"
 import type { View } from "../../quorum/state.ts"
-import { ticketEpochIn } from "../../replicated/activation-epoch.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
-import { isConfirmedOff } from "../../replicated/confirmations.ts"
-import { fencedAfter, formerWait } from "../../step/service-terms.ts"
 import { nameOf } from "../../step/step.ts"
-import { oldTermsOf } from "../../ticket/edited-services.ts"
+import { ableNodes, marginOf, remoteSuspects, unconfirmed } from "../../ticket/earlier-owners.ts"
 import { isDataLost, isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { unheardSites } from "../../ticket/set-reports.ts"
 import type { TicketState } from "../../ticket/state.ts"
@@ -36,7 +33,7 @@ import { currentAssignment } from "../replicas/sets.ts"
 import { canBeReset } from "../resets/failed-stop.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
-import { fencingOf, isCleared } from "../strays/cleared.ts"
+import { fencingOf } from "../strays/cleared.ts"
 import { candidacyOf, failbackOf, noNodeAble, type Round, targetOf } from "./candidates.ts"
 import { isOperatorNeeded } from "./fencing.ts"
 import type { Reason, RevokeReason } from "./reasons.ts"
@@ -246,37 +243,13 @@ function assignWhenFenced(node: ServiceState, situation: Situation, target: Node
     const at = after(endOfRights(node, situation), margin)
     return now >= at ? { kind: "assign", node: target } : { kind: "wait", node: target, at, suspects }
   }
-  const open = suspects
-    .filter((suspect) => !isConfirmedOff(node.ordered, situation.record, situation.ticket, suspect))
-    .filter((suspect) => !isCleared(node, service, situation.ticket, suspect))
+  const open = unconfirmed(node, situation, suspects)
   const [first] = open
   if (first === undefined) return { kind: "assign", node: target }
   // Nodes that are up report on a new service as soon as they have probed it.
   return node.addedServices?.includes(service.name) && open.every((id) => isPresentElsewhere(node, id))
     ? hold({ code: "stop-unconfirmed", node: nameOf(node, first) })
     : { kind: "blocked", nodes: open }
-}
-
-/**
- * Time from the expiry of the rights until the suspects are fenced, under old configuration files as well
- * (SPEC S27). Undefined if waiting does not fence them.
- */
-function marginOf(
-  node: ServiceState,
-  service: ServiceConfig,
-  suspects: readonly NodeId[],
-): Millis | undefined {
-  const own = fencedAfter(node.config, service, suspects)
-  const previous = oldTermsOf(node, service)
-  if (own === undefined || previous === undefined) return own
-  return previous.fencedAfter === null
-    ? undefined
-    : millis(Math.max(own, formerWait(node.config, service, previous.fencedAfter)))
-}
-
-/** Nodes that may run the service, under old configuration files as well. */
-function ableNodes(node: ServiceState, service: ServiceConfig): readonly NodeId[] {
-  return [...new Set([...service.nodes, ...(oldTermsOf(node, service)?.nodes ?? [])])]
 }
 
 /** The instant at which all deadlines of previous owners have passed (SPEC S3). */
@@ -309,22 +282,6 @@ function localSuspects(node: ServiceState, { service, record, view }: Situation)
   )
   if (record.doubt) return away
   return away.filter((id) => id === record.assignment?.owner || record.unstopped.includes(id))
-}
-
-/**
- * Every node of the other sites, because the ticket may have come from there.
- *
- * There is none if the ticket was released with all owners stopped, or if the service was assigned here since
- * this site gained the ticket, because that assignment needed fencing.
- */
-function remoteSuspects(node: ServiceState, { service, record, ticket }: Situation): readonly NodeId[] {
-  const ownBefore = record.assignment !== undefined && ticketEpochIn(record.assignment.epoch) === ticket.epoch
-  const proven = ownBefore || ticket.proven.includes(service.name)
-  const released = ticket.releasedEpoch >= ticket.epoch - 1
-  // An old file may have put the service on another ticket, or on a ticket with more sites.
-  const isEdited = oldTermsOf(node, service) !== undefined
-  if (!isEdited && (!needsTicket(node, service.ticket) || proven || released)) return []
-  return ableNodes(node, service).filter((id) => siteOf(node, id) !== node.self.site)
 }
 
 /** Whether no previous owner can still act. A site that gets the ticket then needs no fencing (SPEC W13). */

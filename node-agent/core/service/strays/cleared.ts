@@ -7,10 +7,9 @@ import type { SiteMessage } from "../../link/site-messages.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
 import { haveSameConfiguration, markOf } from "../../ring/marks.ts"
 import { memoized } from "../../step/derived.ts"
-import { oldTermsOf } from "../../ticket/edited-services.ts"
 import { isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { assignsNothingThrough } from "../../ticket/set-reports.ts"
-import type { RemoteSite, TicketState } from "../../ticket/state.ts"
+import type { RemoteSite } from "../../ticket/state.ts"
 import { isSplitOff, neededVoters } from "../coordinator/needed-voters.ts"
 import { currentAssignment } from "../replicas/sets.ts"
 import type { ServiceState } from "../state.ts"
@@ -107,17 +106,4 @@ export function maySoonBeCleared(
   // Only a site with quorum reports.
   if (viewStanding(node.config, site.site, site.members).kind === "minority") return false
   return isPresentElsewhere(node, id) && !site.active.has(service.name)
-}
-
-export function isCleared(
-  node: ServiceState,
-  service: ServiceConfig,
-  ticket: TicketState,
-  id: NodeId,
-): boolean {
-  const site = node.sites.get(siteOf(node, id) ?? node.self.site)
-  // The report must be from since the site was last silent, and about the present definition.
-  if (site?.reported !== true || site.agreedOn !== markOf(node).checksum) return false
-  if (!isPresentElsewhere(node, id) || oldTermsOf(node, service) !== undefined) return false
-  return (site.cleared?.get(service.name) ?? -1) >= ticket.epoch
 }
