@@ -19,7 +19,8 @@ export function sentenceOf(entry: HistoryEntry): string | undefined {
 function changeSentence({ what, subject, from, to, more }: Change): string | undefined {
   switch (what) {
     case "view":
-      if (to === "none") return from === "" ? undefined : `a node of site ${subject} left its membership`
+      if (to === "none")
+        return from === "" ? undefined : `a node of site ${subject} began to form a new membership`
       return `the members of site ${subject} are ${more.MEMBERS} (ring ${to})`
     case "service":
       return serviceSentence(subject, from, to, more.OWNER ?? "", more.EPOCH ?? "")

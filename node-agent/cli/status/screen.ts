@@ -3,6 +3,7 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import { addressWords, percent } from "../../../worker/portable/dashboard/words.ts"
+import type { ReplicaStatus } from "../../core/service/replicas/status.ts"
 import type { StatusAnswer } from "../../status/report/answer.ts"
 import type { ServiceOutlook } from "../../status/report/outlook.ts"
 import type { NodeHealth, NodeStatus } from "../../status/report/status.ts"
@@ -181,13 +182,12 @@ function servicesTable(answer: StatusAnswer): readonly string[] {
 }
 
 /** The instances of services with replicas. */
-export function replicasTable({ services }: NodeStatus): readonly string[] {
+export function replicasTable({ services, rights }: NodeStatus): readonly string[] {
   const rows = services.flatMap(({ name, replicas = [], rollback_undetected: undetected }) =>
     replicas.map(({ behind, timeline, diverged, notes = [], ...replica }) => [
       name,
       replica.node,
-      paintState(replica.role),
-      paint(replica.in_sync && !replica.flaw ? "good" : "warning", dataWords(replica)),
+      ...roleAndData(replica, rights.voice.held),
       behind === undefined ? "-" : behind === 0 ? "0" : `${behind / 2 ** 20} MiB`,
       timeline === undefined ? "-" : String(timeline),
       [
@@ -202,6 +202,17 @@ export function replicasTable({ services }: NodeStatus): readonly string[] {
     ]),
   )
   return rows.length === 0 ? [] : table(["SERVICE", "NODE", "ROLE", "DATA", "BEHIND", "TIMELINE", ""], rows)
+}
+
+/** A node without quorum does not learn of a new primary, or of a new in-sync set. */
+function roleAndData(replica: ReplicaStatus, hasQuorum: boolean): readonly string[] {
+  const { role, in_sync, flaw } = replica
+  const isGood = in_sync && flaw === undefined
+  if (hasQuorum) return [paintState(role), paint(isGood ? "good" : "warning", dataWords(replica))]
+  return [
+    role === "primary" || role === "opening" ? paint("warning", "last primary") : paintState(role),
+    paint("warning", isGood ? "was in sync, unknown without quorum" : dataWords(replica)),
+  ]
 }
 
 function clonesTable({ clones = [] }: NodeStatus): readonly string[] {
