@@ -120,9 +120,14 @@ export function compareCounts(
   const { compared, received } = link
   const now = { sent, received }
   if (compared === undefined) return { compared: now, expected: link.expected, lost: link.lost }
-  // A later count overtook this one and already contained all that it says.
-  if (sent <= compared.sent) return { compared, expected: link.expected, lost: link.lost }
   const due = sent - compared.sent
+  // Losses around a change of ring are not counted. But frames that the last probe overtook were not lost.
+  if (compared.isFromFormerRing) {
+    const late = due > 0 ? Math.max(received - compared.received - due, 0) : 0
+    return { compared: now, expected: link.expected, lost: Math.max(link.lost - late, 0) }
+  }
+  // A later count overtook this one and already contained all that it says.
+  if (due <= 0) return { compared, expected: link.expected, lost: link.lost }
   const expected = link.expected + due
   // Briefly negative if a frame arrives that was already counted as lost.
   const lost = link.lost + due - (received - compared.received)

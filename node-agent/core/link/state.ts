@@ -92,7 +92,7 @@ export interface Link {
    * Counts at the last comparison: frames that the peer had sent, and frames that had arrived.
    * Undefined before the first.
    */
-  compared: { readonly sent: number; readonly received: number } | undefined
+  compared: { readonly sent: number; readonly received: number; readonly isFromFormerRing?: true } | undefined
   /** Frames that the peer sent, and how many of them were lost. Both decay over a few thousand frames. */
   expected: number
   lost: number

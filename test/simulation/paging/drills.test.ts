@@ -9,6 +9,7 @@ test.each([
   [1798676770, "the lost uplink of a member never lasted, because the member forgets it every 30 s"],
   [1798692081, "a lost site waited for a restarted agent's list, and then again for its `for` duration"],
   [1798749984, "service-alone returned at the other site, and stayed open without its last event"],
+  [1798787561, "frames that a probe had overtaken just before a new ring counted as lost permanently"],
 ])("[A23] seed %i: %s", (seed) => {
   const { violations, notifications } = runDrill({ seed })
   expect(violations).toEqual([])
