@@ -7,9 +7,9 @@
  * because the reader of the first page believes that all is well.
  */
 import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
-import { isFlapping } from "./flapping.ts"
+import { clearHold, isFlapping } from "./flapping.ts"
 import type { Group } from "./groups.ts"
-import type { Incident, Incidents, KindRule } from "./incident.ts"
+import { clearingUntil, type Incident, type Incidents, type KindRule } from "./incident.ts"
 import type { Notification } from "./notification.ts"
 
 /** A brief incident is resolved when its condition has not returned for this many ms. */
@@ -43,8 +43,28 @@ export function withBriefOutages(
       dueAt,
       Math.max(now, ...own.map(({ from }) => from)) + briefHold(rules[incident.kind]),
     )
-    const brief: Incident = { ...incident, isBrief: true, dueAt: wallTime(until), recoveredAt: undefined }
-    next = new Map(next).set(symptom, brief)
+    const brief: Incident = { ...incident, isBrief: true, recoveredAt: undefined }
+    next = new Map(next).set(symptom, clearingUntil(brief, wallTime(until), now))
+  }
+  return next
+}
+
+/** The hold of a brief incident counts from its page, so it ends earlier if its group now sends `sooner`. */
+export function withEarlierPages(
+  incidents: Incidents,
+  { sooner, all }: { readonly sooner: readonly Group[]; readonly all: readonly Group[] },
+  rules: Readonly<Record<string, KindRule>>,
+  now: WallTime,
+): Incidents {
+  const next = new Map(incidents)
+  for (const [symptom, incident] of incidents) {
+    const { id, kind, phase, isBrief, awaitsReport, beginnings, dueAt = now } = incident
+    if (phase !== "clearing" || !isBrief || awaitsReport) continue
+    if (!sooner.some(({ members }) => id in members)) continue
+    const own = all.filter(({ members, escalation }) => escalation === 0 && id in members)
+    const until =
+      Math.max(...own.map(({ from }) => from)) + clearHold(beginnings, briefHold(rules[kind]), now)
+    if (until < dueAt) next.set(symptom, clearingUntil(incident, wallTime(until), now))
   }
   return next
 }

@@ -126,3 +126,10 @@ export function noted(incident: Incident, text: string, at: WallTime, receiver?:
 export function incidentId(cluster: string, kind: string, subject: string, cause: string): string {
   return bytesToHex(sha256(utf8ToBytes(JSON.stringify([cluster, kind, subject, cause])))).slice(0, 32)
 }
+
+/** Sets when an incident whose condition has ended is resolved, and says so in its history. */
+export function clearingUntil(incident: Incident, dueAt: WallTime, now: WallTime): Incident {
+  if (incident.phase === "clearing" && incident.dueAt === dueAt) return incident
+  const text = `ended; will be resolved if it does not recur within ${Math.round((dueAt - now) / 1_000)} s`
+  return noted({ ...incident, phase: "clearing", dueAt }, text, now)
+}

@@ -25,6 +25,7 @@ import { beginningOf } from "./course.ts"
 import { type ConditionState, type Evidence, isBefore, noEvidence, originOf } from "./evidence.ts"
 import { clearHold, flapWindowMs, recoveryTime, withBeginning } from "./flapping.ts"
 import {
+  clearingUntil,
   type Incident,
   type Incidents,
   isMomentary,
@@ -374,15 +375,9 @@ function ended(
   const base = rule.clearMs ?? (entry.effect === "opens" ? entry.clearMs : clearMs)
   const hold = Math.max(clearHold(known.beginnings, base, now), atLeast, known.isBrief ? briefHold(rule) : 0)
   if (hold === 0) return resolved(known, "it ended", now)
-  const text = `ended; will be resolved if it does not recur within ${Math.round(hold / 1_000)} s`
   const recoveredAt = wallTime(now + Math.max(recoveryTime(known.relapses ?? [], base, now), atLeast))
-  const clearing: Incident = {
-    ...known,
-    phase: "clearing",
-    dueAt: wallTime(now + hold),
-    recoveredAt: known.isBrief ? undefined : recoveredAt,
-  }
-  return noted(clearing, text, now)
+  const over = { ...known, recoveredAt: known.isBrief ? undefined : recoveredAt }
+  return clearingUntil(over, wallTime(now + hold), now)
 }
 
 function opened(incident: Incident, now: WallTime): Incident {

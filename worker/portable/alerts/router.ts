@@ -5,7 +5,7 @@
  */
 
 import { earliest, type WallTime } from "../../../protocol/units.ts"
-import { afterPages, nextLasting, withBriefOutages } from "./brief.ts"
+import { afterPages, nextLasting, withBriefOutages, withEarlierPages } from "./brief.ts"
 import { type Evidence, noEvidence } from "./evidence.ts"
 import {
   checkGroup,
@@ -43,7 +43,7 @@ import type { Notification } from "./notification.ts"
 import { failingKind, failingReceivers, targetsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
 import { isPast } from "./same-outage.ts"
-import { joined, separated, withFreeLead } from "./succession.ts"
+import { joined, noLongerBehind, separated, withFreeLead } from "./succession.ts"
 
 export interface AlertState {
   readonly incidents: Incidents
@@ -242,7 +242,12 @@ function settle(
     remarks.push(...checked.remarks)
   }
   const incidents = withRemarks(afterPages(state.incidents, notifications), remarks, now)
-  return { state: { incidents, groups }, notifications }
+  // The resolution that begins a relapse does not end the wait of the next group.
+  const sooner = only === undefined ? noLongerBehind([...groups.values()], incidents, known.rules, now) : []
+  if (sooner.length === 0) return { state: { incidents, groups }, notifications }
+  for (const group of sooner) groups.set(group.key, group)
+  const held = withEarlierPages(incidents, { sooner, all: [...groups.values()] }, kindRules(known.rules), now)
+  return { state: { incidents: held, groups }, notifications }
 }
 
 function releasesIn(changed: readonly (readonly [string, Incident])[], before: Incidents): Releases {

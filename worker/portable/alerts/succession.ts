@@ -7,7 +7,7 @@
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import { type Group, newGroup } from "./groups.ts"
-import { type Incident, incidentId } from "./incident.ts"
+import { type Incident, type Incidents, incidentId, isFiring } from "./incident.ts"
 import { type Target, timingsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
 import { isBlackout } from "./same-outage.ts"
@@ -50,6 +50,28 @@ function quietUntil({ members, route }: Group, toldAt: WallTime, joining: Joinin
   const isDefault = (rules.route[route]?.group_interval ?? rules.group_interval) === undefined
   const isUnrelated = ["check", "service"].includes(knownEntry(incident.kind)?.noun ?? "")
   return toldAt + (isDefault && isUnrelated ? unrelatedIntervalMs : timingsOf(route, rules).group_interval)
+}
+
+/**
+ * The groups that wait for `group_interval` behind a group that is now resolved, with `group_wait` instead.
+ * Otherwise the receiver would have no open page for minutes, although a node is still down.
+ */
+export function noLongerBehind(
+  groups: readonly Group[],
+  incidents: Incidents,
+  rules: AlertRules,
+  now: WallTime,
+): readonly Group[] {
+  return groups.flatMap((group) => {
+    if (group.toldAt !== undefined || group.escalation > 0) return []
+    const from = wallTime(now + timingsOf(group.route, rules).group_wait)
+    if (group.from <= from) return []
+    const earlier = groups.filter(({ key }) => key.startsWith(`${group.key} `))
+    const isBehind = [...incidents.values()].some(
+      (incident) => isFiring(incident) && earlier.some(({ members }) => incident.id in members),
+    )
+    return isBehind ? [] : [{ ...group, from, lookAt: from }]
+  })
 }
 
 /** A second check or service usually fails for a reason of its own, and must not wait behind the first. */

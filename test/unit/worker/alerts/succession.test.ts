@@ -1,5 +1,6 @@
 /** Which incidents page: those that follow a notification, and those that an operator has caused. */
 import { describe, expect, it } from "vitest"
+import { noEvidence } from "../../../../worker/portable/alerts/evidence.ts"
 import type { Signal } from "../../../../worker/portable/alerts/incident.ts"
 import { acknowledged } from "../../../../worker/portable/alerts/incidents.ts"
 import type { Notification } from "../../../../worker/portable/alerts/notification.ts"
@@ -33,6 +34,30 @@ describe("[A9] an incident that follows a notification of its group", () => {
     expect(second).not.toBe(first)
     expect(keys(router)).toEqual([first, second, first, second])
     expect(router.state.groups.size).toBe(0)
+  })
+
+  it("stops waiting for `group_interval` when the earlier group is resolved", () => {
+    const router = new Router().take(down("a1"))
+    router.wait(20)
+    router.take(down("a2")).wait(20)
+    expect(router.take(up("a1")).wait(31)).toEqual(["pager resolve: node a1 is down"])
+    expect(router.wait(11)).toEqual(["pager trigger: node a2 is down"])
+  })
+
+  it("[A24] is not kept firing by that wait if it is already over, and its history gives the hold", () => {
+    const outages = ["node-down node a2"]
+    const evidence = { ...noEvidence, problems: { open: new Map(), outages, impact: undefined } }
+    const router = new Router().take(down("a1"))
+    router.circumstances = { ...router.circumstances, evidence }
+    const hold = () =>
+      router.state.incidents.get("node-down node a2")?.notes.findLast(({ text }) => text.includes("recur"))
+    router.wait(20)
+    router.take(down("a2")).wait(20)
+    router.take(up("a2"), up("a1"))
+    expect(hold()?.text).toContain("within 390 s")
+    expect(router.wait(45)).toEqual(["pager resolve: node a1 is down", "pager trigger: node a2 is down"])
+    expect(hold()?.text).toContain("within 130 s")
+    expect(router.wait(120)).toEqual(["pager resolve: node a2 is down"])
   })
 
   it("pages after `group_wait` if the acknowledged incident is clearing, and names only itself", () => {
