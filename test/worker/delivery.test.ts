@@ -207,6 +207,14 @@ describe("an incident", () => {
 })
 
 describe("answers of receivers", () => {
+  it("a refused connection is not reported as a lost network", async () => {
+    answering(new Error("Network connection lost."))
+    const cluster = await clusterWith(pagerduty("pager"))
+    await report(cluster, "service-failed")
+    await runAlarm(cluster)
+    expect((await deliveries(cluster))[0]?.reason).toMatch(/refused.*port/)
+  })
+
   const retried: readonly (readonly [string, Answer, number])[] = [
     ["500", 500, 3],
     ["no answer in time", new DOMException("The operation timed out", "TimeoutError"), 3],

@@ -28,10 +28,17 @@ export async function attempt(
     }
   } catch (error) {
     // DNS, routing and TLS errors and timeouts are all handled alike: the request is retried later.
-    return { kind: "failed", reason: error instanceof Error ? error.message : "failed" }
+    return { kind: "failed", reason: error instanceof Error ? explained(error.message) : "failed" }
   } finally {
     clearTimeout(timer)
   }
+}
+
+/** The runtime has one message for a connection that is refused and one that is closed early. */
+function explained(message: string): string {
+  return message === "Network connection lost."
+    ? "the connection was refused or closed: check the address and port, and that the server is running"
+    : message
 }
 
 /** The start of the body, up to `answerBytesMax`. */

@@ -225,3 +225,13 @@ it("docs/reference/status.md has the table of problems", () => {
     tableOf(["Code", "Severity", "Meaning", "Alert"], rows),
   )
 })
+
+it.each([
+  ["Check the clock of this node.", "On n1: Check the clock of this node."],
+  ["Run it here.", "On n1: Run it here."],
+  ["This machine is a copy.", "On n1: This machine is a copy."],
+  ["Run it there.", "Run it there."],
+])("a page names the node that its advice refers to: %s", (remedy, paged) => {
+  const problem = problemOf({ code: "witness-unreachable", cause: "timeout", remedy })
+  expect(bySubject(problem, status)[0]?.fix).toBe(paged)
+})

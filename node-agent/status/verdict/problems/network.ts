@@ -38,7 +38,7 @@ export const networkProblems = {
         ? ""
         : remedy` If it is a new node whose join was interrupted, repeat ${command("quorumbeat invite")} and join.`
       const start = remedy`Start ${node} and its agent (${command("systemctl start quorumbeat")}).${joining}`
-      const outside = remedy`It was heard a moment ago, but is not in the ring. If this lasts, run ${command("quorumbeat doctor")} here and on ${node}.`
+      const outside = remedy`If ${node} does not rejoin, check its machine, network and agent, and run ${command("quorumbeat doctor")} on each node.`
       return state === "down" ? start : outside
     },
     paging: pagesAsAbsent,

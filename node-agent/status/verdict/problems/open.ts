@@ -39,6 +39,9 @@ function standbys({ node, peers }: NodeStatus): readonly Problem[] {
     .map(({ name }) => problemOf({ code: "node-standby", node: name }))
 }
 
+/** Advice is written for a reader at the node's terminal. The reader of a page needs the node's name. */
+const refersToReporter = /\b(here|this (node|machine|host|agent))\b/i
+
 export function bySubject({ finding, text, fix }: Problem, status: NodeStatus): readonly OpenProblem[] {
   const targets = [entryOf(finding).paging.targets(finding, status)].flat()
   return targets.map(({ kind, subject, node, isOwn, isPlanned }) => ({
@@ -49,6 +52,6 @@ export function bySubject({ finding, text, fix }: Problem, status: NodeStatus): 
     ...(isOwn && { isOwn }),
     ...(isPlanned && { isPlanned }),
     text,
-    ...(fix && { fix }),
+    ...(fix && { fix: refersToReporter.test(fix) ? `On ${status.node.name}: ${fix}` : fix }),
   }))
 }
