@@ -8,10 +8,11 @@ import { statusAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 
 test("a primary that was cut off shows its role and data only as last known", () => {
-  const world = new World(replicated(calmConfigOf("1x3")), { seed: 1 })
+  const world = new World(replicated(calmConfigOf("1x2")), { seed: 1 })
   world.start()
   settled(world, () => setAt(world, 1).length > 1, 2_000)
-  for (const other of [2, 3]) world.cut(1, other)
+  world.cut(1, 2)
+  world.cut(1, "@witness")
   world.run(30_000)
   expect(setAt(world, 2)).not.toContain(1)
   const tableAt = (id: number) => replicasTable(statusAt(world, id)).join("\n")
