@@ -23,6 +23,8 @@ export interface NamedSeed {
   readonly ledger?: Ledger
   readonly isAged?: boolean
   readonly hasCosts?: boolean
+  readonly hasDependent?: boolean
+  readonly hasLiar?: boolean
   readonly isFast?: boolean
   readonly hasChecks?: boolean
   readonly hasSlowCopies?: boolean
@@ -278,6 +280,17 @@ export const namedSeeds: readonly NamedSeed[] = [
     why: "[RS17] the simulator's operator edited the only in-sync node out of the file, and accepted no loss",
   },
   {
+    seed: 1798787661,
+    hasDependent: true,
+    ledger: "replicas",
+    isAged: true,
+    hasCosts: true,
+    hasChecks: true,
+    hasSlowCopies: true,
+    hasFailingTargets: true,
+    why: "[RS11] the oracle did not count the copy of a primary that an edited file no longer listed",
+  },
+  {
     seed: 1798671840,
     ledger: "replicas",
     isAged: true,
@@ -293,6 +306,17 @@ export const namedSeeds: readonly NamedSeed[] = [
     hasCosts: true,
     hasSlowCopies: true,
     why: "[R20] a strained node woke every millisecond for a wait whose end kept receding",
+  },
+  {
+    seed: 1798787652,
+    hasDependent: true,
+    hasLiar: true,
+    ledger: "replicas",
+    isAged: true,
+    hasCosts: true,
+    hasSlowCopies: true,
+    hasFailingTargets: true,
+    why: "[RS26] a site that had lost its records trusted an outdated copy of its own in-sync set",
   },
 ]
 
@@ -310,12 +334,23 @@ export function replayNamed({
   adjustment = 0,
   isAged = false,
   hasCosts = false,
+  hasDependent = false,
+  hasLiar = false,
   isFast = false,
   hasChecks = false,
   hasSlowCopies = false,
   hasFailingTargets = false,
 }: NamedSeed): RunResult {
-  const features = { isAged, hasCosts, isFast, hasChecks, hasSlowCopies, hasFailingTargets }
+  const features = {
+    isAged,
+    hasCosts,
+    hasDependent,
+    hasLiar,
+    isFast,
+    hasChecks,
+    hasSlowCopies,
+    hasFailingTargets,
+  }
   return runSeed({
     seed,
     duration: 60_000 * minutes,

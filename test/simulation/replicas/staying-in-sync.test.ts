@@ -142,3 +142,18 @@ test("[RS40] a lost primary that is detached keeps no other replica from being r
     true,
   )
 })
+
+test("[RS11] the oracle counts the copy of a primary that its edited file no longer lists", () => {
+  const world = inSync("1x2", { alone: "wait" })
+  world.kill(1)
+  const host = world.host(1)
+  const services = host.config.services.map((each) => ({ ...each, nodes: [nodeId(2)] }))
+  host.config = { ...host.config, services }
+  const before = world.books.count(ledger)
+  world.run(60)
+  expect(world.books.count(ledger)).toBeGreaterThan(before)
+  expect(world.violations).toEqual([])
+  world.replicas.instance(nodeId(1), ledger).waitsFor = []
+  world.run(20)
+  expect(world.violations[0]).toContain("RS11")
+})

@@ -9,7 +9,18 @@ import { protocolVersions } from "../../../protocol/version.ts"
 import type { Schedule } from "../schedules.ts"
 import { World } from "../world/world.ts"
 import { everywhere, replicated } from "./chaos.ts"
-import { acceptLoss, hasTicket, ledger, main, moveTicket, outcome, setAt, singles, started } from "./setup.ts"
+import {
+  acceptLoss,
+  hasTicket,
+  ledger,
+  main,
+  moveTicket,
+  outcome,
+  pairs,
+  setAt,
+  singles,
+  started,
+} from "./setup.ts"
 
 function must(isTrue: boolean, what: string): void {
   if (!isTrue) throw new Error(what)
@@ -129,6 +140,64 @@ function forgetfulMajority(config: ClusterConfig): string | undefined {
   for (const id of world.hosts.keys()) world.cut(id, "@witness")
   world.start(1, 2, 3, 4, 5, 6)
   return outcome(world, !writesAt(world, "north"), "old data were promoted")
+}
+
+/**
+ * Node 2 leaves the set while south hears nothing from north. Then both nodes of north restart without their
+ * records, and the instance of node 1 does not start.
+ */
+function forgottenLeave(config: ClusterConfig): World {
+  const world = started(config)
+  must(writesAt(world, "north"), "no start")
+  world.run(10_000)
+  must(setAt(world, 3).includes(2), "node 2 is not in sync")
+  world.replicas.cuts.add("1>2")
+  // The ticket must outlast the cut between the sites, so the cut begins shortly before node 2 leaves.
+  world.run(500)
+  world.cut("north", "south")
+  must(
+    world.runUntil(() => setAt(world, 1).includes(1) && !setAt(world, 1).includes(2), 3_000),
+    "node 2 stays in sync",
+  )
+  must(writesAt(world, "north"), "node 1 does not go on")
+  world.run(100)
+  world.powerOff(1, 2)
+  must(setAt(world, 3).includes(2), "south has heard that node 2 left")
+  for (const id of [1, 2]) world.loseDisk(id)
+  world.heal()
+  world.replicas.cuts.clear()
+  world.replicas.unstartable.add(`1:${ledger}`)
+  world.start(1, 2)
+  acceptWitness(world, 1)
+  return world
+}
+
+/** The last primary is slow to start. North waits for it, also after another restart. */
+function relearntSet(config: ClusterConfig): string | undefined {
+  const world = forgottenLeave(config)
+  if (writesAt(world, "north")) return world.violations[0] ?? "old data were promoted"
+  must(setAt(world, 1).includes(2), "north has not learnt the old set")
+  const [service] = statusOf(world.core(2), localTime(world.host(2), world.now)).services
+  must(service?.replicas?.[1]?.in_sync === false, "node 2 is shown as in sync")
+  world.powerOff(1, 2)
+  world.start(1, 2)
+  if (writesAt(world, "north", 30_000)) return world.violations[0] ?? "old data were promoted"
+  world.replicas.unstartable.clear()
+  return outcome(world, writesAt(world, "north"), "the last primary did not go on")
+}
+
+/** The last primary never starts again, and an operator gives its writes up. */
+function relearntSetGivenUp(config: ClusterConfig): string | undefined {
+  const world = forgottenLeave(config)
+  world.run(60_000)
+  acceptLoss(world, 2)
+  return outcome(world, writesAt(world, "north"), "no writes after the loss was accepted")
+}
+
+/** South is in sync and takes over. Its set must not vouch for node 2. */
+function relearntSetElsewhere(config: ClusterConfig): string | undefined {
+  const world = forgottenLeave(everywhere(config))
+  return outcome(world, writesAt(world, "south", 90_000), "south did not take over")
 }
 
 /** After each loss of state, the voter is valid again without an operator, so the next loss of a site is survived. */
@@ -301,6 +370,9 @@ function olderHolderLost(config: ClusterConfig): string | undefined {
 }
 
 export const voterSchedules = {
+  "relearnt-set": { ...pairs, play: relearntSet },
+  "relearnt-set-given-up": { ...pairs, play: relearntSetGivenUp },
+  "relearnt-set-elsewhere": { ...pairs, play: relearntSetElsewhere },
   "blank-witness": { ...singles, play: blankWitness },
   "witness-set-back": { ...singles, play: witnessSetBack },
   "forgetful-site": { ...singles, play: forgetfulSite },

@@ -5,6 +5,7 @@ import { caught } from "./catch.ts"
 import type { voterSchedules } from "./voter-schedules.ts"
 
 const ticket = "node-agent/core/ticket"
+const replicas = "node-agent/core/service/replicas"
 
 const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeof patch>[]][] = [
   [
@@ -48,6 +49,27 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
     "[RS26] a site drops its sets when a majority of its nodes forgot",
     "forgetful-majority",
     [patch("node-agent/core/recovery/install.ts", "  dropDoubtfulSets(step, view)\n", "")],
+  ],
+  [
+    "[RS26] a site doubts a set that it had forgotten",
+    "relearnt-set",
+    [patch(`${replicas}/next-set.ts`, "[asLearnt(node, service, newest)]", "[newest]")],
+  ],
+  [
+    "[RS26] under a relearnt set, only the furthest nodes stay in sync",
+    "relearnt-set",
+    [
+      patch(
+        `${replicas}/candidates.ts`,
+        'nodes) ? undefined : { code: "not-in-sync" }',
+        "nodes) ? undefined : undefined",
+      ),
+    ],
+  ],
+  [
+    "[RS26] another site keeps no replica that a forgetful site may have dropped",
+    "relearnt-set-elsewhere",
+    [patch(`${replicas}/next-set.ts`, "!mayHaveLeftUnseen(node, valid, id)", "true")],
   ],
   [
     "[RS26] a certain holder makes a forgetful site count again",

@@ -83,6 +83,7 @@ import {
 } from "./join-and-leave.ts"
 import { newHistory } from "./marks.ts"
 import { blockingFor, type Predecessor, predecessorOf } from "./predecessor.ts"
+import { asLearnt, mayHaveLeftUnseen } from "./relearnt-set.ts"
 import { hasLapsed, noPosition, scopeOf } from "./set-scope.ts"
 import { currentAssignment, missingReplicas, noSet, reportedBy, setOf } from "./sets.ts"
 
@@ -105,12 +106,13 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
     // Returning it again does not order it twice (see `orderSets`).
     if (underWay !== undefined) return [underWay]
     const set = setOf(node, service)
-    // Another site has ordered a newer set, and all members here store it as it is. That needs no ticket,
+    // Another site has reported a newer set, and all members here store that set. That needs no ticket,
     // because it decides nothing new. But a site that is new or has lost its state could store a stale set,
     // and then tell the next holder that no newer one exists. So it first waits until some holder has heard
     // from enough voters to know the newest set (`mayStore`, SPEC RS26.2).
     const newest = newestSet(node, service)
-    if (newest !== undefined && newest !== set) return mayStore(node, service, newest) ? [newest] : []
+    if (newest !== undefined && newest !== set)
+      return mayStore(node, service, newest) ? [asLearnt(node, service, newest)] : []
     const assignment = currentAssignment(record, view)
     // Another site may have a primary by now.
     if (!holdsTicketOf(node, service, assignment, now)) return []
@@ -265,7 +267,8 @@ export function setForAssignment(
   // A lapsed set may describe other data (`set-scope.ts`), so none of its nodes or positions carry over.
   // `followersOf` returns no node in that case either, so the primary is alone in the new set.
   const valid = hasLapsed(node, service, set) ? undefined : set
-  const far = service.otherSites === undefined ? [] : (valid?.nodes.filter(isPresent) ?? [])
+  const trusted = valid?.nodes.filter((id) => !mayHaveLeftUnseen(node, valid, id)) ?? []
+  const far = service.otherSites === undefined ? [] : trusted.filter(isPresent)
   const following = [primary, ...followersOf(node, situation, primary), ...far]
   const predecessor = valid && predecessorOf(node, situation, valid, primary)
   const placed = (place: Predecessor["place"]) => (predecessor?.place === place ? [predecessor.node] : [])

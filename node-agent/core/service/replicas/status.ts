@@ -28,7 +28,7 @@ import { unheardSites } from "../../ticket/set-reports.ts"
 import { isAtVoters, silentVoters } from "../../ticket/set-voters.ts"
 import type { DataFlaw } from "../coordinator/reasons.ts"
 import type { ServiceState } from "../state.ts"
-import { dataOn, needsAcceptedLoss, positionOf } from "./candidates.ts"
+import { dataOn, needsAcceptedLoss, obstacleUnderRelearntSet, positionOf } from "./candidates.ts"
 import { flawOf, forcedWriter, positionText, sourceOf } from "./data-checks.ts"
 import { notesOn } from "./instance-notes.ts"
 import { highestMark } from "./marks.ts"
@@ -223,10 +223,15 @@ function replicasOf(
   record: ServiceRecord,
   set: InSyncSet | undefined,
 ): readonly ReplicaStatus[] {
+  const { view } = node
+  const isUnproven = (id: NodeId): boolean =>
+    view !== undefined &&
+    primaryHere(node, service, record) === undefined &&
+    obstacleUnderRelearntSet(node, { service, record, view }, id) !== undefined
   return service.nodes.map((id) => ({
     node: nameOf(node, id),
     role: roleOf(node, service, record, id),
-    in_sync: set?.nodes.includes(id) === true && !isSetInDoubt(node, service, record),
+    in_sync: set?.nodes.includes(id) === true && !isSetInDoubt(node, service, record) && !isUnproven(id),
     ...(set?.joining.includes(id) ? ({ transition: "joining" } as const) : {}),
     ...(set?.leaving?.includes(id) ? ({ transition: "leaving" } as const) : {}),
     ...detailsOf(node, service, record, id),

@@ -100,8 +100,9 @@ export class Books {
   }
 
   /** Where writes wait for replicas, one that was acknowledged is on enough disks (SPEC RS11). */
-  checkCopies({ name, nodes, alone, synchronous = 1 }: ServiceConfig, write: Write): void {
-    const copies = nodes.filter((node) =>
+  checkCopies({ name, alone, synchronous = 1 }: ServiceConfig, write: Write): void {
+    // An edited file may no longer list a node whose instance still runs, so all disks count.
+    const copies = [...this.#hosts.keys()].filter((node) =>
       [this.#dataOf(node, name), this.#destroyed.get(`${node}:${name}`)].some((data) =>
         contains(data, write),
       ),
