@@ -168,7 +168,7 @@ export const catalogue = catalogueOf({
   }),
   "service-unblocked": ends(["service-blocked"], "service", "is no longer blocked"),
   "pointer-wrong": opens("critical", "service", "is running, but a pointer does not lead clients to it", {
-    advice: "Check the name server or API and this node's credentials. The agent retries automatically.",
+    advice: "Check the name server or API and the node's credentials. The agent retries automatically.",
     manual: "how-to/set-up/clients.md#pointers",
   }),
   "pointer-right": ends(["pointer-wrong"], "service", "has no wrong pointer"),
