@@ -90,6 +90,8 @@ export const handingOverCourses = {
     world.witnessUp = true
     cluster.run(40)
     need(cluster.owners.length === 0, "promoted without accept-loss")
+    // The wait for n6 (SPEC RS26.7) would also prevent a promotion here.
+    need(doubtedServices(world.core(2)).length > 0, "the doubt has ended")
     return cluster
   },
   "[FQ8] a member that reboots under a live force leaves no lasting doubt"() {
