@@ -45,6 +45,7 @@ export function withProblems(other: Evidence, lists: readonly ProblemList[], pla
     // After a restart, a check that has not passed yet is no proof of a repair.
     const isNamed = ({ subject }: ReportedProblem): boolean => condition.subject === `check ${subject}`
     if (lists.some(({ report }) => report.open.some(isNamed))) return "unknown"
+    if (isLeftToEvents(condition, lists)) return found
     if (isGone(condition, lists)) return "ended"
     // The list decides about what it has named, also across a restart.
     return condition.listedBy === undefined ? found : "unknown"
@@ -114,6 +115,15 @@ const shownByStatus: readonly string[] = [
   ...(["check-failing", "gate-missing", "saved-firewall-has-gate", "configuration-mismatch"] as const),
   ...(["lease-file-failed", "state-file-failed", "service-exposed", "service-incomplete"] as const),
 ] satisfies readonly EventKind[]
+
+/**
+ * Whether an older agent has replaced the sender of the condition's list. That is no repair, and a condition
+ * that an event has opened also has an event that ends it (SPEC A23.8).
+ */
+function isLeftToEvents({ kind, listedBy, reported }: Condition, lists: readonly ProblemList[]): boolean {
+  if (listedBy === undefined || lists.some((list) => sourceOf(list) === listedBy)) return false
+  return reported !== undefined && knownEntry(kind)?.effect === "opens" && shownByStatus.includes(kind)
+}
 
 /** A problem is in the lists within this time of its event. */
 const listedWithinMs = 60_000

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest"
-import { nodeId, siteId } from "../../../../protocol/units.ts"
+import { incarnation, nodeId, siteId } from "../../../../protocol/units.ts"
 import type { ProblemReport, ReportedProblem } from "../../../../protocol/witness/reported-problems.ts"
 import { noEvidence } from "../../../../worker/portable/alerts/evidence.ts"
 import { isFlapping } from "../../../../worker/portable/alerts/flapping.ts"
@@ -99,6 +99,19 @@ describe("[A23] incidents agree with the list of problems", () => {
     const lists = [{ site, report, at: router.now, changedAt: router.now }]
     const evidence = withProblems({ ...noEvidence, standing: () => "restarted" }, lists, places)
     expect(isContradicted(router.state, evidence)).toBe(false)
+  })
+
+  it.each([
+    ["check-failing", "an event", "unknown", "unknown"],
+    ["check-failing", "an event", "restarted", "restarted"],
+    ["check-failing", "only the list", "unknown", "ended"],
+    ["replica-fault", "an event", "unknown", "ended"],
+  ] as const)("after a downgrade, %s from %s, otherwise %s, is %s", (kind, origin, other, expected) => {
+    const incident = list(new Router(), [problem(kind, "a1/disk")]).incident(kind)
+    expect(incident.listedBy).toBe("site north")
+    const event = { node: nodeId(1), incarnation: incarnation(1), event: 1 }
+    const { standing } = withProblems({ ...noEvidence, standing: () => other }, [], places)
+    expect(standing({ ...incident, reported: origin === "an event" ? event : undefined })).toBe(expected)
   })
 
   it("one failing check does not hide the next, and a removal is no repair", () => {
