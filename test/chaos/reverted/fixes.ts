@@ -53,7 +53,8 @@ export const fixes: readonly Fix[] = [
     course: {
       layout: "pair",
       services: ["address"],
-      rounds: [{ turns: [{ step: "reconfigure", seed: 3194994276, pause: 447 }] }],
+      // The seed kills the command just after its fifth line, when it has ordered the stop.
+      rounds: [{ turns: [{ step: "reconfigure", seed: 411, pause: 447 }] }],
     },
     finding: staysDown,
   },
