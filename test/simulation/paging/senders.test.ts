@@ -1,5 +1,6 @@
 /** Several nodes and the witness page one receiver. */
 import { expect, test } from "vitest"
+import { nodeId } from "../../../protocol/units.ts"
 import { calmVotes } from "../../support/calm.ts"
 import { configOf, type LayoutName } from "../../support/layouts.ts"
 import { WitnessedWorld } from "../../support/witnessed-world.ts"
@@ -155,4 +156,15 @@ test("[A31] the loss of a node does not resolve a problem that only it can see",
   cluster.hostFaults.clear()
   cluster.world.start(3)
   expectOnce(cluster, "restart-blocked")
+})
+
+test("a coordinator that gives its role away after two lost posts is not paged as cut off", () => {
+  const cluster = started("1x2")
+  const { world } = cluster
+  world.cut(1, "@witness")
+  world.event(nodeId(1), { kind: "problems-changed" })
+  expect(world.runUntil(() => world.core(1).view?.coordinator === 2, 120_000)).toBe(true)
+  world.heal()
+  cluster.run(120)
+  expect(cluster.told).toEqual([])
 })
