@@ -12,6 +12,7 @@ import {
   fstatSync,
   fsyncSync,
   lstatSync,
+  mkdirSync,
   openSync,
   readFileSync,
   readlinkSync,
@@ -138,6 +139,21 @@ export function touchOwned(owner: Owner, path: string): void {
     const descriptor = openSync(join(folder, basename(path)), "wx")
     if (userInfo().uid === root) fchownSync(descriptor, owner.user, owner.group)
     closeSync(descriptor)
+  })
+}
+
+/** Creates a directory with the permissions of its parent, unless it exists. */
+export function makeOwnedFolder(owner: Owner, path: string): void {
+  inFolder(owner, dirname(path), (folder, parent) => {
+    const own = join(folder, basename(path))
+    if (mkdirSync(own, { recursive: true, mode: 0o700 }) === undefined) return
+    const descriptor = openSync(own, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW)
+    try {
+      if (userInfo().uid === root) fchownSync(descriptor, owner.user, owner.group)
+      fchmodSync(descriptor, fstatSync(parent).mode & 0o750)
+    } finally {
+      closeSync(descriptor)
+    }
   })
 }
 

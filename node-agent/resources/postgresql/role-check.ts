@@ -20,7 +20,7 @@ import { NoLogin, NotAccepting, Refused } from "./session.ts"
 import { readControlFile } from "./standby/control-file.ts"
 import { follow } from "./standby/following.ts"
 import { noteOnFreeSenders } from "./standby/free-senders.ts"
-import { keepPasswordInReach, noteOnExposedPassword, usesCurrentPassword } from "./standby/password-file.ts"
+import { keepPasswordInReach, usesCurrentPassword } from "./standby/password-file.ts"
 import { foreignTimeline } from "./standby/position.ts"
 import { ReplayWatch, replayOf } from "./standby/replay.ts"
 import { hasForeignTimeline } from "./standby/timelines.ts"
@@ -75,7 +75,6 @@ export class RoleCheck {
   /** A promotion may begin during the check. */
   async find(isPromoting: () => boolean): Promise<RoleFinding> {
     keepPasswordInReach(this.#instance)
-    this.#instance.notes.set("exposed-password", noteOnExposedPassword(this.#instance))
     for (let attempt = 1; ; attempt += 1) {
       try {
         const found = await this.#findOpen(isPromoting)

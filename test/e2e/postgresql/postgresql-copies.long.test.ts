@@ -1,7 +1,7 @@
 // Servers that are started from a copy of a standby. On real servers.
 
 import { execFileSync } from "node:child_process"
-import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { appendFileSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
 import { signal } from "../../support/driver-context.ts"
@@ -23,7 +23,7 @@ async function takeSnapshot(): Promise<Server> {
   return copy
 }
 
-/** Starts a snapshot that finds the password, like one of a standby that the agent has not started. */
+/** Starts a snapshot that finds the password, because an operator has corrected its path. */
 async function startSnapshot(host = "127.0.0.2"): Promise<Server> {
   const copy = await takeSnapshot()
   await a2.join(a1, "0.0.1.1")
@@ -40,12 +40,21 @@ async function noteAfterWrite(): Promise<string | undefined> {
   return a1.resource.notes().find(({ effect }) => effect === "unsafe")?.text
 }
 
-async function passwordNote({ resource }: Server) {
-  await resource.monitor()
-  return resource.notes().find(({ topic }) => topic === "exposed-password")
+const overTcp = () => a1.ask("SELECT pid FROM pg_stat_replication WHERE client_addr IS NOT NULL ORDER BY pid")
+
+async function restartByHand(whileStopped?: () => void): Promise<void> {
+  a2.run("pg_ctl", "-D", a2.data, "-w", "stop")
+  await expect.poll(overTcp, patiently).toEqual([])
+  whileStopped?.()
+  a2.startByHand("max_wal_senders=20")
 }
 
-const overTcp = () => a1.ask("SELECT pid FROM pg_stat_replication WHERE client_addr IS NOT NULL ORDER BY pid")
+async function expectSnapshotLockedOut(): Promise<void> {
+  const copy = await takeSnapshot()
+  copy.startByHand()
+  await expect.poll(() => copy.log, patiently).toContain("no password supplied")
+  expect(await overTcp()).toEqual([])
+}
 
 it("[PG32] a base backup of a standby cannot stream under its name", async () => {
   await formPair()
@@ -58,36 +67,49 @@ it("[PG32] a base backup of a standby cannot stream under its name", async () =>
 
 it("[PG32] a file copy cannot confirm writes while its standby is down", async () => {
   await formPair()
-  const copy = await takeSnapshot()
-  copy.startByHand()
-  await expect.poll(() => copy.log, patiently).toContain("no password supplied")
-  expect(await overTcp()).toEqual([])
+  await expectSnapshotLockedOut()
 })
 
-it("[PG32] a standby that is restarted by hand streams again after the next check", async () => {
+it("[PG32] a standby that is restarted by hand streams after the next check, and its copy does not", async () => {
   await formPair()
-  a2.run("pg_ctl", "-D", a2.data, "-w", "stop")
-  await expect.poll(overTcp, patiently).toEqual([])
-  a2.startByHand("max_wal_senders=20")
-  await expect.poll(() => a2.resource.monitor().then(overTcp), patiently).toHaveLength(1)
-  await write(1)
+  for (let restarts = 0; restarts < 2; restarts += 1) {
+    await restartByHand()
+    await expect.poll(() => a2.resource.monitor().then(overTcp), patiently).toHaveLength(1)
+    await write(1)
+  }
+  // The server can still create its own temporary files.
+  await a2.ask("SELECT count(*) FROM generate_series(1, 300000)")
+  await expectSnapshotLockedOut()
 })
 
-it("[PG32] after a start by hand, a restart by the agent keeps the password from copies again", async () => {
+it("[PG32] after a start by hand, a standby that the agent restarts streams without a check", async () => {
   await formPair()
-  expect([await passwordNote(a1), await passwordNote(a2)]).toEqual([undefined, undefined])
-  a2.run("pg_ctl", "-D", a2.data, "-w", "stop")
-  a2.startByHand()
-  expect(await passwordNote(a2)).toMatchObject({
-    effect: "info",
-    fix: expect.stringMatching(/^quorumbeat service restart \w+ a2$/),
-  })
+  await restartByHand()
+  await a2.resource.monitor()
   await a2.resource.operations.restart(undefined, signal)
-  expect(await passwordNote(a2)).toBeUndefined()
   await write(1)
-  const copy = await takeSnapshot()
-  copy.startByHand()
-  await expect.poll(() => copy.log, patiently).toContain("no password supplied")
+  await expectSnapshotLockedOut()
+})
+
+it.each(["a check", "following"])("[PG32] %s locks out the copies of a standby of 0.4.0", async (step) => {
+  await formPair()
+  await restartByHand(() => {
+    const passfile = join(a2.data, "quorumbeat.pgpass")
+    const file = join(a2.data, "postgresql.auto.conf")
+    renameSync(join(a2.data, "pgsql_tmp.quorumbeat-pgpass"), passfile)
+    writeFileSync(file, readFileSync(file, "utf8").replace(/\/proc\/self[^']+/, passfile))
+  })
+  await write(1)
+  const { pid } = a2
+  const senders = await overTcp()
+  if (step === "following") {
+    await a2.resource.follow(a1.peer("0.0.1.1"), signal)
+    await expect.poll(overTcp, patiently).not.toEqual(senders)
+  } else await a2.resource.monitor()
+  await write(1)
+  if (step === "a check") expect(await overTcp()).toEqual(senders)
+  expect(a2.pid).toBe(pid)
+  await expectSnapshotLockedOut()
 })
 
 it("[PG32] a snapshot at another address is named, ended and not counted", async () => {

@@ -3,14 +3,15 @@
  *
  * A snapshot or a file copy of a standby has the same `primary_conninfo`, and so the same name at the
  * primary. If it could log in, it would confirm commits that the real standby lacks. The setting therefore
- * names the file through a descriptor that only a server started by the agent inherits.
+ * names the file through a descriptor that only a server started by the agent inherits. For any other
+ * server, it names a temporary file, which a copy deletes when it starts.
  */
 import { statSync } from "node:fs"
-import { join } from "node:path"
-import { tryOr } from "../../../../protocol/result.ts"
-import type { Note } from "../../notes.ts"
+import { basename, dirname, join } from "node:path"
+import { attempt, tryOr } from "../../../../protocol/result.ts"
+import { connectionString, parseConnectionString } from "../agent-settings.ts"
 import type { Instance } from "../instance.ts"
-import { editOwned, readOwned, removeOwned } from "../owner.ts"
+import { editOwned, makeOwnedFolder, readOwned, removeOwned } from "../owner.ts"
 import { dataDescriptor } from "../server.ts"
 
 /** `pg_basebackup` skips files with this prefix. */
@@ -21,20 +22,33 @@ const earlierName = "quorumbeat.pgpass"
 
 const throughDescriptor = `/proc/self/fd/${dataDescriptor}/${name}`
 
+/**
+ * A postmaster deletes this file before it starts any other process, and also after a crash. The path is
+ * relative to the data directory, in which the server's processes run.
+ */
+const temporary = `base/pgsql_tmp/${name}`
+
 /** Returns the path for `primary_conninfo`. */
 export function storePassword(instance: Instance, password: string): string {
-  const { owner, data } = instance
-  const file = join(data, name)
+  const passfile = hasDescriptor(instance) ? throughDescriptor : temporary
+  if (passfile === temporary) storeEntry(instance, temporary, entryFor(password))
+  storeEntry(instance, name, entryFor(password))
+  removeOwned(instance.owner, join(instance.data, earlierName))
+  return passfile
+}
+
+function storeEntry({ owner, data }: Instance, path: string, entry: string): void {
+  const file = join(data, path)
+  if (path === temporary) makeOwnedFolder(owner, dirname(file))
   if (!isPrivate(file)) removeOwned(owner, file)
-  editOwned(owner, file, () => entryFor(password), 0o600)
-  removeOwned(owner, join(data, earlierName))
-  // The server's processes run in the data directory, so the plain name is enough.
-  return hasDescriptor(instance) ? throughDescriptor : name
+  editOwned(owner, file, () => entry, 0o600)
 }
 
 /** A primary needs no password file, which would only get into its backups. */
 export function removePassfile({ owner, data }: Instance): void {
   for (const each of [name, earlierName]) removeOwned(owner, join(data, each))
+  // Its directory may be missing, or belong to another user. The agent has then stored nothing in it.
+  attempt(() => removeOwned(owner, join(data, temporary)))
 }
 
 export function usesCurrentPassword(instance: Instance): boolean {
@@ -42,30 +56,26 @@ export function usesCurrentPassword(instance: Instance): boolean {
   return isPrivate(file) && readOwned(file) === entryFor(instance.password)
 }
 
-/** Lets a standby that an operator has started by hand find its password. Called with each check. */
+/** Lets a standby without the descriptor find its password, but not its copies. Called with each check. */
 export function keepPasswordInReach(instance: Instance): void {
-  const { source } = instance.settings()
-  if (source.includes(throughDescriptor) && !hasDescriptor(instance))
-    instance.change({ source: source.replace(throughDescriptor, name) })
-}
-
-/** No fault, because nothing is at risk until a copy is started. */
-export function noteOnExposedPassword(instance: Instance): Note | undefined {
-  const { source } = instance.settings()
-  const namesFile = [name, earlierName].some((file) => source.includes(file))
-  if (!namesFile || source.includes(throughDescriptor)) return undefined
-  const { service = "SERVICE", network } = instance.options
-  return {
-    effect: "info",
-    text: "was started by hand or by an older agent, so a snapshot of it could confirm writes in its place",
-    fix: `quorumbeat service restart ${service} ${network.node}`,
-  }
+  const connection = parseConnectionString(instance.settings().source)
+  const { passfile = "" } = connection
+  const stored = basename(passfile)
+  if (stored !== name && stored !== earlierName) return
+  if (passfile === throughDescriptor && hasDescriptor(instance)) return
+  const entry = readOwned(join(instance.data, stored))
+  if (entry === undefined || !instance.isRunning) return
+  storeEntry(instance, temporary, entry)
+  if (passfile === temporary) return
+  storeEntry(instance, name, entry)
+  instance.write({ source: connectionString({ ...connection, passfile: temporary }) })
+  // With the path of an earlier release, the server is streaming, and a reload would interrupt that.
+  if (passfile === throughDescriptor) instance.reloads.request()
 }
 
 /** The `primary_conninfo` for a restart by the agent, after which the server has the descriptor again. */
 export function sourceAfterRestart(instance: Instance): string {
-  const { source } = instance.settings()
-  return source.includes(throughDescriptor) ? source : source.replace(name, throughDescriptor)
+  return instance.settings().source.replace(temporary, throughDescriptor)
 }
 
 /** A server that was started by hand or by an earlier release has none. The agent starts a stopped one. */
