@@ -17,6 +17,7 @@ import {
   findSocketUser,
   ofOtherProcesses,
   type SocketUser,
+  socketNames,
   ungatedSockets,
 } from "../../host/programs/ungated-sockets.ts"
 import { type Delegates, delegatesOf } from "../../resources/delegates.ts"
@@ -37,8 +38,6 @@ const checksPerSearch = 60
 
 /** In ms. Longer than a restart of a container engine, and shorter than the pause between two searches. */
 const unansweredMax = 45_000
-
-const socketNames = { packet: "a packet socket", xdp: "an XDP socket", dhcp: "a DHCP server socket" }
 
 /** What the agent would find after a start, judged by the service's units as they run now (SPEC GB2.4). */
 export function expectedBypass(
@@ -117,6 +116,7 @@ export class GateBypass {
     this.#sockets = ""
     if (this.#marks.resources.length > 0)
       this.#networks = new NetworkSearch({
+        programs: this.#programs,
         marks: () => ({ ...this.#marks, ...this.#started() }),
         delegates: () => this.#askForDelegates(),
       })
@@ -200,8 +200,11 @@ export class GateBypass {
 
   #askForDelegates(): Promise<Delegates> {
     const { name, resources } = this.#service
-    const programs = resources.filter((resource) => this.#marks.resources.includes(resource.name))
-    return this.#machine.delegatesOf(name, programs, this.#options.nodeResources?.() ?? resources)
+    return this.#machine.delegatesOf(name, this.#programs, this.#options.nodeResources?.() ?? resources)
+  }
+
+  get #programs(): readonly ResourceConfig[] {
+    return this.#service.resources.filter(({ name }) => this.#marks.resources.includes(name))
   }
 }
 

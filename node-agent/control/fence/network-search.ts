@@ -1,12 +1,32 @@
 /**
  * Searches one run of a service for a process whose own network bypasses the gate (SPEC GB8). The kernel has
  * no cheap list of network namespaces, so the searches become rare once the service has started.
+ * They also cover guests, and the sockets of what a script starts.
  */
+import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import { loadNative } from "../../host/kernel/native.ts"
-import { listProcesses, markedIn, type ProcessMarks } from "../../host/programs/service-processes.ts"
-import { ungatedNetworks } from "../../host/programs/ungated-networks.ts"
+import { listProcesses, markedIn, type ProcessMarks, tapsOf } from "../../host/programs/service-processes.ts"
+import {
+  attachedTaps,
+  type Tap,
+  type UngatedNetwork,
+  ungatedNetworks,
+} from "../../host/programs/ungated-networks.ts"
+import {
+  findSocketUser,
+  ofOtherProcesses,
+  socketNames,
+  ungatedSockets,
+} from "../../host/programs/ungated-sockets.ts"
 import type { Delegates } from "../../resources/delegates.ts"
+import {
+  delegatesIn,
+  type Scripted,
+  scriptedBy,
+  scriptedByUnit,
+  scriptedWithMembers,
+} from "../../resources/scripted.ts"
 
 /** In checks, which are a second apart. A container may get its network after its start has returned. */
 const firstSearches: readonly number[] = [2, 5, 15, 60]
@@ -18,12 +38,17 @@ export const unknownSockets: Obstacle = {
 }
 
 interface SearchedService {
+  readonly programs: readonly ResourceConfig[]
   readonly marks: () => ProcessMarks
   readonly delegates: () => Promise<Delegates>
 }
 
 export class NetworkSearch {
   readonly #service: SearchedService
+  /** Kept for the run, so that an idle node does not ask systemd again. */
+  readonly #ofUnits = new Map<string, Scripted>()
+  /** Read once, because a later edit of a script does not change what this run has started. */
+  #ofResources: readonly Scripted[] | undefined
   #checks = 0
   #isSearching = false
   /** The check at which the first of the unanswered searches in a row began. */
@@ -53,22 +78,72 @@ export class NetworkSearch {
   async #search(): Promise<Obstacle | undefined> {
     const native = await loadNative()
     // Without the C library there is no gate, and the core stops the service.
-    const networks = native.kind === "ok" ? await ungatedNetworks(native.value) : []
-    if (networks.length === 0) return undefined
-    const processes = await listProcesses()
-    const obstacleAmong = (marks: ProcessMarks): Obstacle | undefined => {
-      for (const { pid, name } of markedIn(processes, marks)) {
-        const network = networks.find(({ pids }) => pids.includes(pid))
-        if (network !== undefined) return obstacleOf(name, network.device)
-      }
-      return undefined
-    }
+    if (native.kind !== "ok") return undefined
+    const networks = await ungatedNetworks(native.value)
+    const taps = attachedTaps(native.value)
+    const sockets = await ofOtherProcesses(ungatedSockets())
+    this.#ofResources ??= this.#service.programs.map(scriptedBy)
+    const ofResources = this.#ofResources
+    if (networks.length + taps.length === 0 && sockets === undefined) return guestAmong(ofResources)
+
     const marks = this.#service.marks()
-    const obstacle = obstacleAmong(marks)
+    const direct = taps.filter(({ isDirect }) => isDirect)
+    // These come first, because systemd or an engine may be slow to answer.
+    const own = guestAmong(ofResources) ?? (await interfaceAmong(marks, networks, direct))
+    if (own !== undefined) return own
+
+    await this.#readUnits(marks.units, scriptedByUnit)
+    await this.#readUnits(
+      ofResources.flatMap(({ units }) => units),
+      scriptedWithMembers,
+    )
+    const scripted = [...ofResources, ...this.#ofUnits.values()]
+    const delegates = [await delegatesIn(scripted)]
+    if (networks.length + direct.length > 0) delegates.push(await this.#service.delegates())
+    const units = delegates.flatMap((each) => each.units)
+    const roots = delegates.flatMap((each) => each.roots)
+    const delegated = { leaseFile: marks.leaseFile, resources: [], units, roots }
+    const obstacle = guestAmong(scripted) ?? (await interfaceAmong(delegated, networks, direct))
     if (obstacle !== undefined) return obstacle
-    const { units, roots, isComplete } = await this.#service.delegates()
-    return obstacleAmong({ ...marks, units, roots }) ?? (isComplete ? undefined : unknownSockets)
+
+    const hasDelegates = units.length + roots.length > 0
+    const user = sockets && hasDelegates ? await findSocketUser(native.value, sockets, delegated) : undefined
+    if (user !== undefined) {
+      const detail = `${user.program} bypasses the gate through ${socketNames[user.socket]}`
+      return { cause: "ungated-network", detail }
+    }
+    // A unit that only a script names does not count, because `service` also works without systemd.
+    const hasReadUnits = marks.units.every((unit) => this.#ofUnits.has(unit))
+    return hasReadUnits && delegates.every(({ isComplete }) => isComplete) ? undefined : unknownSockets
   }
+
+  /** The next search asks again for a unit that systemd has not shown. */
+  async #readUnits(units: readonly string[], read: typeof scriptedByUnit): Promise<void> {
+    const unread = [...new Set(units)].filter((unit) => !this.#ofUnits.has(unit))
+    await Promise.allSettled(unread.map(async (unit) => this.#ofUnits.set(unit, await read(unit))))
+  }
+}
+
+function guestAmong(scripted: readonly Scripted[]): Obstacle | undefined {
+  const [starter] = scripted.flatMap(({ guest }) => guest ?? [])
+  if (starter === undefined) return undefined
+  return { cause: "ungated-network", detail: `${starter} starts a guest, which the gate cannot fence` }
+}
+
+async function interfaceAmong(
+  marks: ProcessMarks,
+  networks: readonly UngatedNetwork[],
+  taps: readonly Tap[],
+): Promise<Obstacle | undefined> {
+  if (networks.length + taps.length === 0) return undefined
+  for (const { pid, name } of markedIn(await listProcesses(), marks)) {
+    const network = networks.find(({ pids }) => pids.includes(pid))
+    if (network !== undefined) return obstacleOf(name, network.device)
+    const held = taps.length === 0 ? [] : await tapsOf(pid)
+    const tap = taps.find(({ handle }) => held.includes(handle))
+    if (tap !== undefined) return obstacleOf(name, tap.name)
+  }
+  return undefined
 }
 
 function obstacleOf(program: string, device: string | undefined): Obstacle {

@@ -90,6 +90,19 @@ export async function socketsOf(
   return sockets
 }
 
+/** The name of each tun or tap device that the process holds, and the path of each macvtap device. */
+export async function tapsOf(pid: number): Promise<readonly string[]> {
+  const taps: string[] = []
+  for (const descriptor of await namesIn(`/proc/${pid}/fd`)) {
+    const target = await targetOf(`/proc/${pid}/fd/${descriptor}`)
+    if (/^\/dev\/tap\d+$/.test(target)) taps.push(target)
+    if (target !== "/dev/net/tun") continue
+    const details = await readFile(`/proc/${pid}/fdinfo/${descriptor}`, "utf8").catch(() => "")
+    taps.push(...(details.match(/(?<=^iff:\t).+/m) ?? []))
+  }
+  return taps
+}
+
 /** The PIDs in each network namespace other than this process's, by the target of `ns/net`. */
 export async function otherNetworks(): Promise<ReadonlyMap<string, readonly number[]>> {
   const own = await targetOf("/proc/self/ns/net")

@@ -1,7 +1,7 @@
 /**
  * Finds other network namespaces whose traffic reaches the LAN without being routed by this node, and so
  * without passing the gate (SPEC GB8). The kernel lists a namespace's interfaces by its id, so this process
- * never enters one.
+ * never enters one. Also finds the tap devices through which a virtual machine reaches the LAN in that way.
  */
 import { readlinkSync } from "node:fs"
 import { tryOr } from "../../../protocol/result.ts"
@@ -76,9 +76,28 @@ async function readNetworks(native: Native): Promise<readonly UngatedNetwork[]> 
     const id = unlessRefused(() => networkIdOf(native, pid))
     const links = id === undefined ? undefined : linksIn(native, id)
     if (own === undefined || links === undefined) return [{ pids, device: undefined }]
-    const bridged = own.filter((port) => port.parentNetwork === id && isBridgedToLan(port, own))
+    const bridged = own.filter(
+      (port) => port.kind === "veth" && port.parentNetwork === id && isBridgedToLan(port, own),
+    )
     const direct = links.find((link) => isDirect(link) || bridged.some(({ parent }) => parent === link.index))
     return direct === undefined ? [] : [{ pids, device: direct.name }]
+  })
+}
+
+export interface Tap {
+  readonly name: string
+  /** As `tapsOf` names it. */
+  readonly handle: string
+  readonly isDirect: boolean
+}
+
+/** The tap devices of this namespace that are on a bridge, a switch or another interface. */
+export function attachedTaps(native: Native): readonly Tap[] {
+  const own = linksIn(native) ?? []
+  return own.flatMap((link): readonly Tap[] => {
+    const { name, kind, index, master } = link
+    if (kind === "macvtap" || kind === "ipvtap") return [{ name, handle: `/dev/tap${index}`, isDirect: true }]
+    return kind === "tun" && master !== 0 ? [{ name, handle: name, isDirect: isBridgedToLan(link, own) }] : []
   })
 }
 
@@ -87,9 +106,8 @@ function isDirect({ kind, isLoopback, parentNetwork }: Link): boolean {
 }
 
 /** The bridge of a NAT network has no uplink among its ports. */
-function isBridgedToLan({ kind, master }: Link, all: readonly Link[]): boolean {
+function isBridgedToLan({ master }: Link, all: readonly Link[]): boolean {
   return (
-    kind === "veth" &&
     all.some((link) => link.index === master && link.kind === "bridge") &&
     all.some((link) => link.master === master && uplinks.includes(link.kind))
   )

@@ -22,6 +22,8 @@ export interface SocketUser {
   readonly socket: keyof UngatedSockets
 }
 
+export const socketNames = { packet: "a packet socket", xdp: "an XDP socket", dhcp: "a DHCP server socket" }
+
 /** Ports 67 and 547 on the wildcard address, as /proc prints them. */
 const dhcpServer = /^0+:(0043|0223)$/
 

@@ -11,6 +11,7 @@ const sites = [{ name: "main", nodes }]
 
 /** Opens its socket as soon as /run/NAME.open exists. */
 const server = `my $name = $ARGV[0];
+if ($name =~ /^tap/) { open(T, "+<", "/dev/net/tun") and ioctl(T, 0x400454ca, my $request = pack("Z16 s x22", $name, 2)) or die $! }
 select(undef, undef, undef, 0.2) until -e "/run/$name.open";
 if ($name eq "dhcp") { socket(S, 2, 2, 0) and bind(S, pack("S n x12", 2, 67)) or die $! }
 else { socket(S, $name eq "xdp" ? 44 : 17, 3, 0) or die $! }
@@ -32,7 +33,7 @@ describe() { echo "{\\"Name\\":\\"/$1\\",\\"Config\\":{},\\"State\\":{\\"Pid\\":
 case $1 in
   start | stop) systemctl $1 raw@$2 ;;
   ps) echo 1 2 3 4 ;;
-  container) echo "[$(describe container),$(describe wrapped),$(describe lldpd),$(describe guest)]" ;;
+  container) echo "[$(describe container),$(describe wrapped),$(describe lldpd),$(describe guest),$(describe boxed)]" ;;
 esac`
 
 const oneshot = "[Service]\nType=oneshot\nRemainAfterExit=yes"
@@ -40,6 +41,7 @@ const units = {
   raw: "[Service]\nExecStart=/usr/bin/perl /run/server unit",
   "raw@": "[Service]\nExecStart=/usr/bin/perl /run/server %i",
   "raw@guest": "[Service]\nExecStart=/usr/bin/nsenter --net=/run/netns/gt-guest perl /run/server guest",
+  machine: `${oneshot}\nExecStart=-/bin/sh -c 'true; /nonexistent/virsh start mail'`,
   group: `Wants=member.service raw@lldpd.service\n${oneshot}\nExecStart=/bin/true`,
   member: "PartOf=group.service\n[Service]\nExecStart=/usr/bin/perl /run/server member",
   wrapped: `${oneshot}\nExecStart=/usr/local/bin/docker start wrapped\nExecStop=/usr/local/bin/docker stop wrapped`,
@@ -68,6 +70,8 @@ for name in direct guest; do
 done
 for name in bridged natted; do
   ip link add br-$name up type bridge
+  ip tuntap add tap-$name mode tap
+  ip link set tap-$name up master br-$name
   ip link add to-$name up master br-$name type veth peer name lan0 netns gt-$name
 done
 ip link add link eth0 name uplink up master br-bridged type macvlan
@@ -76,7 +80,24 @@ ip -n gt-natted tuntap add tap0 mode tap
 ip -n gt-natted link set tap0 up
 ip -n gt-natted link add link lan0 name inner up type macvlan`
 
+/** A script file that starts and stops one thing, and also starts the node's own `lldpd`. */
+const script = `#!/bin/sh
+case $1 in
+  MASTER) systemctl start raw@lldpd; $2 start "$3" ;;
+  BACKUP) $2 stop "$3" ;;
+esac`
+const scripted = (...words: readonly string[]): Keys => ({
+  kind: "command",
+  start: ["/bin/sh", "/run/script", "MASTER", ...words],
+  stop: ["/bin/sh", "/run/script", "BACKUP", ...words],
+})
+
 const withOwnNetwork = [
+  ...["tap-bridged", "tap-natted"].map((name) => ({ name, resource: daemon(name) })),
+  { name: "scripted", resource: scripted("systemctl", "raw@scripted") },
+  { name: "harmless", resource: scripted("systemctl", "raw@harmless") },
+  { name: "boxed", resource: scripted("docker", "boxed") },
+  { name: "machine", resource: { kind: "systemd", unit: "machine.service" } },
   ...["direct", "bridged", "natted"].map((name) => ({
     name,
     resource: daemon(name, `nsenter --net=/run/netns/gt-${name}`),
@@ -116,6 +137,8 @@ const lab = useLab({
         machine.run("sh", "-c", 'printf "%s\\n" "$1" >$0', path, text)
       for (const [name, text] of Object.entries(units))
         write(`/run/units/${name}.service`, `[Unit]\nDefaultDependencies=no\n${text}`)
+      write("/run/script", script)
+      machine.run("touch", "/run/scripted.open", "/run/boxed.open")
       write("/usr/local/bin/docker", engine)
       machine.run("chmod", "+x", "/usr/local/bin/docker")
       machine.run(
@@ -145,14 +168,18 @@ it("[GB8] a service with its own way onto the LAN keeps running, and is impaired
       .map(({ name }) => name)
       .sort()
   for (const { name } of withOwnNetwork) await expect.poll(stateOf(name), { timeout }).toBe("running")
-  await expect.poll(impaired, { timeout }).toEqual(["bridged", "direct", "guest"])
+  await expect
+    .poll(impaired, { timeout })
+    .toEqual(["boxed", "bridged", "direct", "guest", "machine", "scripted", "tap-bridged"])
   expect(await serviceNamed("direct")).toMatchObject({
     state: "running",
     impairment: { cause: "ungated-network", detail: "perl bypasses the gate through its own interface lan0" },
   })
   expect((await run("n3", "status")).output).toContain("behind NAT")
   for (const node of ["n1", "n2"]) lab.machines.of(node).run("ip", "link", "delete", "uplink")
-  await expect.poll(impaired, { timeout: 60_000 + timeout }).toEqual(["direct", "guest"])
+  await expect
+    .poll(impaired, { timeout: 60_000 + timeout })
+    .toEqual(["boxed", "direct", "guest", "machine", "scripted"])
 }, 240_000)
 
 it.each(cases)("[GB2] no node keeps running $name once it opens $socket", async ({ name, socket }) => {

@@ -125,8 +125,8 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
     means:
       "A program of the service has its own connection to the LAN, which the gate cannot close. The service keeps running.",
     advice:
-      'After a failover, the service could run twice. Set proof = "watchdog", or "operator" with a fence device, ' +
-      "or put the program behind NAT.",
+      'After a failover, the service could run twice. Set proof = "watchdog", or "operator" with a fence device. ' +
+      "You can also put a Docker or podman container behind NAT.",
   },
   flowtable: {
     means: "The node's firewall has a flowtable, whose connections would keep flowing through a closed gate.",
