@@ -76,3 +76,15 @@ test("[LC8] after a failover, the removal waits for the margin of the old owner"
   world.run(40_000)
   expectRemoval(world)
 })
+
+test("[LC8] after a failover, the removal waits for an old owner that is back but cannot stop", () => {
+  const world = started(operated)
+  world.services.resources.troubles.set("1:job:jobd", "fails")
+  stopJob(world)
+  for (const other of ["south", "@witness"]) world.cut("north", other)
+  awaitTicketAtSouth(world)
+  world.heal()
+  world.run(10_000)
+  expect(apply(world, 3, withoutJob)).toContain("refused: service job has to be stopped")
+  expect(world.host(1).running.has(serviceName("job"))).toBe(true)
+})

@@ -33,7 +33,7 @@ function nodesAt(world: World, site: string): number[] {
 }
 
 /** Whether a node of the site acknowledges writes before `limit`. */
-function writesAt(world: World, site: string, limit = 60_000): boolean {
+export function writesAt(world: World, site: string, limit = 60_000): boolean {
   if (!world.runUntil(() => nodesAt(world, site).includes(world.active(ledger)[0] ?? 0), limit)) return false
   const before = world.books.count(ledger)
   return world.runUntil(() => world.books.count(ledger) > before, 10_000)
@@ -70,7 +70,7 @@ function southAlone(config: ClusterConfig): World {
   return world
 }
 
-function acceptWitness(world: World, at: number): void {
+export function acceptWitness(world: World, at: number): void {
   world.run(15_000)
   world.witness.accept()
   world.command(at, { kind: "witness-accept" })
@@ -146,8 +146,7 @@ function forgetfulMajority(config: ClusterConfig): string | undefined {
  * Node 2 leaves the set while south hears nothing from north. Then both nodes of north restart without their
  * records, and the instance of node 1 does not start.
  */
-function forgottenLeave(config: ClusterConfig): World {
-  const world = started(config)
+export function forgottenLeave(world: World): World {
   must(writesAt(world, "north"), "no start")
   world.run(10_000)
   must(setAt(world, 3).includes(2), "node 2 is not in sync")
@@ -174,7 +173,7 @@ function forgottenLeave(config: ClusterConfig): World {
 
 /** The last primary is slow to start. North waits for it, also after another restart. */
 function relearntSet(config: ClusterConfig): string | undefined {
-  const world = forgottenLeave(config)
+  const world = forgottenLeave(started(config))
   if (writesAt(world, "north")) return world.violations[0] ?? "old data were promoted"
   must(setAt(world, 1).includes(2), "north has not learnt the old set")
   const [service] = statusOf(world.core(2), localTime(world.host(2), world.now)).services
@@ -188,7 +187,7 @@ function relearntSet(config: ClusterConfig): string | undefined {
 
 /** The last primary never starts again, and an operator gives its writes up. */
 function relearntSetGivenUp(config: ClusterConfig): string | undefined {
-  const world = forgottenLeave(config)
+  const world = forgottenLeave(started(config))
   world.run(60_000)
   acceptLoss(world, 2)
   return outcome(world, writesAt(world, "north"), "no writes after the loss was accepted")
@@ -196,7 +195,7 @@ function relearntSetGivenUp(config: ClusterConfig): string | undefined {
 
 /** South is in sync and takes over. Its set must not vouch for node 2. */
 function relearntSetElsewhere(config: ClusterConfig): string | undefined {
-  const world = forgottenLeave(everywhere(config))
+  const world = forgottenLeave(started(everywhere(config)))
   return outcome(world, writesAt(world, "south", 90_000), "south did not take over")
 }
 
