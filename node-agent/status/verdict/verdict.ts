@@ -268,7 +268,7 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | u
   if (status.forced?.here === true && service.excluded?.some(({ code }) => code === "not-in-sync"))
     return remedy`Only the absent nodes can tell whether they have later writes. Bring them back, or compare the copies and choose one: ${command(`quorumbeat service accept-loss ${name} NODE`)}`
   if (service.forked_on !== undefined)
-    return remedy`${service.forked_on} may have taken writes under a forced quorum that ended early. Compare the copies, and choose whose data to keep: ${command(`quorumbeat service accept-loss ${name} NODE`)}`
+    return remedy`${service.forked_on} may have taken writes under a forced quorum that was interrupted. Compare the copies, and choose whose data to keep: ${command(`quorumbeat service accept-loss ${name} NODE`)}`
   if (needs_decision === true)
     return remedy`Too many voters have lost their state to tell which node has all writes. ${decision(name)}`
   if (awaited_sites !== undefined) {

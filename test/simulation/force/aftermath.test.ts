@@ -118,3 +118,25 @@ test("[FQ10] a coordinator that has rebooted under the force moves a database wi
   }
   expect(cluster.world.violations).toEqual([])
 })
+
+test.each([
+  { sizes: [2, 2], chosen: 3 },
+  { sizes: [4], chosen: 4 },
+])(
+  "[FQ8] if the primary reboots beside the anchor, the advised accept-loss helps: %j",
+  ({ sizes, chosen }) => {
+    const cluster = promoted(forced(new ForcedCluster(sizes, "database"), 4, 1, 2), 3)
+    cluster.reboot(3)
+    cluster.run(25)
+    for (const id of [3, 4]) {
+      const found = cluster.status(id)
+      const [outage] = judge(answerWith(found)).not_running
+      expect(outage?.text).toContain("n4 has the data of a forced quorum")
+      expect(outage?.fix).toContain("quorumbeat service accept-loss ledger NODE")
+      const comparable = { role: "waiting", position: expect.stringContaining("in epoch") }
+      expect(found.services[0]?.replicas?.slice(2)).toMatchObject([comparable, comparable])
+    }
+    expect(promoted(cluster, chosen).owners).toEqual([chosen])
+    expect(cluster.world.violations).toEqual([])
+  },
+)

@@ -207,7 +207,7 @@ function exclusionText(exclusion: Exclusion): string {
       return `has reached the migration threshold (quorumbeat service cleanup ${exclusion.service})`
     case "rolled-back":
       if (exclusion.hasForcedWrites === true)
-        return "has the data of a forced quorum that ended early, and may lack what others wrote"
+        return "has the data of a forced quorum that was interrupted, and may lack what others wrote"
       if (exclusion.forcedOn !== undefined)
         return `may lack writes that were made while quorum was forced on ${exclusion.forcedOn}`
       return `has lost some of its data (it ends at ${exclusion.position}; ${exclusion.source} remembers ${exclusion.mark})`

@@ -84,6 +84,8 @@ export function forcedWriter(
  */
 function isOfUndoneForce(mark: HighWaterMark, set: InSyncSet | undefined): boolean {
   if (set?.history === undefined || mark.history <= set.history) return false
+  // A member that restarts undoes the force for itself, although the others keep the set (SPEC FQ8.2).
+  if (mark.history === set.history + 1 && mark.epoch === set.floor.epoch) return true
   // The quorum epoch is the second part of a mark's epoch, and the third from the end of a set's number.
   return Number(mark.epoch.split(".")[1]) - Number(set.number.split(".").at(-3)) >= epochLeap / 2
 }

@@ -33,7 +33,7 @@ import { flawOf, forcedWriter, positionText, sourceOf } from "./data-checks.ts"
 import { notesOn } from "./instance-notes.ts"
 import { highestMark } from "./marks.ts"
 import { isEmpty, isOfOtherData } from "./set-scope.ts"
-import { primaryHere, reportedBy, shortfallOf } from "./sets.ts"
+import { currentAssignment, primaryHere, reportedBy, shortfallOf } from "./sets.ts"
 import { type SiteLoss, siteLossOf } from "./site-loss.ts"
 import { type Stall, stallOf } from "./site-watch.ts"
 
@@ -276,8 +276,12 @@ function roleOf(
   const reported = node.sites.get(siteOf(node, primary?.node) ?? node.self.site)?.replicas.get(service.name)
   // `isPrimaryGone`: the primary's site has named none in its latest report.
   if (primary === undefined || reported?.isPrimaryGone === true) return "waiting"
-  if (id === primary.node) return primary.isOpen ? "primary" : "opening"
   const { view } = node
+  // The assignment still names an owner that has restarted, and now answers as a replica.
+  const isFormerOwner = view?.members.includes(id) === true && currentAssignment(record, view) === undefined
+  if (id === primary.node && isFormerOwner && positionOf(node, { service, record, view }, id))
+    return "waiting"
+  if (id === primary.node) return primary.isOpen ? "primary" : "opening"
   // The primary is out of reach, and this replica has given its position, for which it stops receiving. So it
   // does not follow, whatever the primary's site reported last.
   if (view && !isHeard(node, primary.node) && positionOf(node, { service, record, view }, id))
