@@ -20,7 +20,9 @@ const token = /#.*|[;&|()`\n]|(?:"(?:[^"\\]|\\.)*"|'[^']*'|\\.|[^\s;&|()`"'\\])+
 const operator = /^[#;&|()`\n]/
 /** Words that may stand before the program: keywords, wrappers and their options, and assignments. */
 const prefix =
-  /^(if|then|elif|else|while|until|do|[!{]|exec|export|local|readonly|(\S*\/)?(sudo|env|nohup|setsid|nice|timeout)|-.*|\d+[sm]?|\w+=.*)$/s
+  /^(if|then|elif|else|while|until|do|[!{]|exec|export|local|readonly|(\S*\/)?(sudo|runuser|env|nohup|setsid|nice|timeout)|-.*|\d+[sm]?|\w+=.*)$/s
+/** An option of such a wrapper that takes the next word as its value. */
+const optionWithValue = /^(-[ug]|--user|--group|--signal)$/
 const shell = /^((ba|da|k|z)?sh|source|\.)$/
 
 export function scriptCommands(line: readonly string[], workingDirectory = "/"): readonly ScriptCommand[] {
@@ -30,7 +32,9 @@ export function scriptCommands(line: readonly string[], workingDirectory = "/"):
   let scripts = 0
 
   function addCommand(all: readonly string[]): void {
-    const first = all.findIndex((word) => !prefix.test(word))
+    const first = all.findIndex(
+      (word, index) => !prefix.test(word) && !optionWithValue.test(all[index - 1] ?? ""),
+    )
     for (const word of first < 0 ? all : []) {
       const [, name, value = ""] = /^(\w+)=(.*)$/s.exec(word) ?? []
       if (name !== undefined) variables.set(name, value.slice(0, valueMax))

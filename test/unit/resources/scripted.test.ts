@@ -51,6 +51,8 @@ test.each(["virsh net-start default", "pct exec 101 systemctl start nginx"])(
 
 test.each([
   ["# it's the mail server\nif true; then sudo timeout 30 virsh start mail; fi", { guest: "virsh" }],
+  ["sudo -u vbox VBoxManage startvm mail", { guest: "VBoxManage" }],
+  ["runuser -u guests -- lxc-start -n mail", { guest: "lxc-start" }],
   [
     'U=kea\ncase $1 in MASTER) systemctl start "$U" >/dev/null;; *) service $U stop >/dev/null;; esac',
     { units: ["kea.service"] },
