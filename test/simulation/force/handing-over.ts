@@ -208,7 +208,15 @@ export const handingOverCourses = {
     return cluster
   },
   "[FQ13] a node that has lost its record confirms a lapse again"() {
-    const cluster = promoted(forced(new ForcedCluster([1, 1], "database"), 2, 1), 2)
+    // With a faster ring, the ticket has a holder before n1 has confirmed, as in the next course.
+    const timings = {
+      heartbeat_ms: 1_000,
+      lease_ms: 1_200,
+      voice_ttl_ms: 10_000,
+      mandate_ttl_ms: 4_000,
+      wan_silent_ms: 3_000,
+    }
+    const cluster = promoted(forced(new ForcedCluster([1, 1], "database", { timings }), 2, 1), 2)
     const { world } = cluster
     const isShown = () => cluster.status(2).peers.every(({ state }) => state === "alive")
     cluster.reboot(2)
@@ -225,6 +233,27 @@ export const handingOverCourses = {
       (world.host(1).disk?.doubts ?? []).length > 0,
       "n1 is shown as alive without the doubt in its record",
     )
+    return cluster
+  },
+  "[FQ13] a node that loses its record after the ticket had a holder again is not promoted"() {
+    const cluster = promoted(forced(new ForcedCluster([1, 1], "database"), 2, 1), 2)
+    const { world } = cluster
+    cluster.reboot(2)
+    cluster.run(5)
+    world.start(1)
+    need(
+      world.runUntil(() => world.host(2).disk?.forceNews === undefined, 30_000),
+      "the news is kept",
+    )
+    world.powerOff(1)
+    cluster.run(10)
+    world.loseDisk(1)
+    world.witnessUp = true
+    world.start(1)
+    cluster.run(30)
+    cluster.isolate(2)
+    cluster.run(40)
+    need(cluster.owners.length === 0, "promoted without accept-loss")
     return cluster
   },
   "[FQ1] a site does not replace a force whose database it cannot take over"() {
