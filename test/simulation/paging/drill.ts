@@ -157,7 +157,9 @@ function cleanUp(cluster: WitnessedWorld): void {
   const { world, oracle } = cluster
   for (let round = 0; round < 8; round += 1) {
     cluster.run(15)
-    if (oracle.troubles.length === 0) return
+    // The status does not show a count while its node is no candidate for a failover.
+    const records = all(world).flatMap((id) => world.host(id).node?.ordered.services ?? [])
+    if (oracle.troubles.length === 0 && records.every(({ failures }) => failures.length === 0)) return
     for (const id of all(world))
       for (const { name } of world.config.services)
         world.command(id, { kind: "service-cleanup", service: name })

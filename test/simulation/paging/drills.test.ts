@@ -10,6 +10,8 @@ test.each([
   [1798692081, "a lost site waited for a restarted agent's list, and then again for its `for` duration"],
   [1798749984, "service-alone returned at the other site, and stayed open without its last event"],
   [1798787561, "frames that a probe had overtaken just before a new ring counted as lost permanently"],
+  [1798801314, "a failure count degrades the forecast only after its replica is in sync again"],
+  [1798801473, "the witness's return ended an outage whose events and direct pages were lost"],
 ])("[A23] seed %i: %s", (seed) => {
   const { violations, notifications } = runDrill({ seed })
   expect(violations).toEqual([])

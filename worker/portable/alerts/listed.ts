@@ -27,15 +27,19 @@ function isMissing(incident: Incident | undefined, { at }: ListedProblem): boole
 /** Notes on each incident what the lists say about it. Returns the same map if nothing changes. */
 export function withListings(
   incidents: Incidents,
-  { evidence: { problems }, rules }: IncidentContext,
+  { evidence: { problems, isEachEventNew }, rules }: IncidentContext,
 ): Incidents {
   if (problems === undefined) return incidents
   let next = incidents
   for (const [symptom, was] of incidents) {
-    let is = listed(was, problems.open.get(symptom))
-    if (rules[is.kind]?.forMs === undefined && is !== was && was.listedBy === undefined)
-      is = withTimeServed(is, problems.open.get(symptom))
-    if ((is.phase !== "resolved" || isDroppedCheck(is)) && !is.isOutage && problems.outages.includes(symptom))
+    const problem = problems.open.get(symptom)
+    let is = listed(was, problem)
+    const isNewlyListed = problem !== undefined && is !== was && was.listedBy === undefined
+    if (isNewlyListed && rules[is.kind]?.forMs === undefined) is = withTimeServed(is, problem)
+    const isOutage =
+      problems.outages.includes(symptom) ||
+      (isNewlyListed && isEachEventNew && hasLastedUnnoticed(is, problem, incidents))
+    if ((is.phase !== "resolved" || isDroppedCheck(is)) && !is.isOutage && isOutage)
       is = asOutage(is, rules[is.kind])
     if (is !== was) next = new Map(next).set(symptom, is)
   }
@@ -46,12 +50,32 @@ export function withListings(
 const pendingMinMs = 10_000
 
 /** If the event was lost, the time that the problem has already lasted counts towards the kind's `for`. */
-function withTimeServed(incident: Incident, problem: ListedProblem | undefined): Incident {
+function withTimeServed(incident: Incident, problem: ListedProblem): Incident {
   const { phase, dueAt, beginnings, since, reported } = incident
-  if (phase !== "pending" || dueAt === undefined || problem === undefined || reported) return incident
+  if (phase !== "pending" || dueAt === undefined || reported) return incident
   const began = beginnings.at(-1) ?? since
   const served = Math.max(began - problem.event.at, 0)
   return { ...incident, dueAt: wallTime(Math.min(dueAt, Math.max(dueAt - served, began + pendingMinMs))) }
+}
+
+/** A witness that is running learns of every problem within this time (SPEC A23.2). */
+const noticedWithinMs = 45_000
+
+/**
+ * Whether the list is the first news of a critical problem that began while the witness was away (SPEC A24.3).
+ * The witness's return often ends such a problem at once, and the nodes then drop their undelivered pages.
+ */
+function hasLastedUnnoticed(incident: Incident, { event }: ListedProblem, all: Incidents): boolean {
+  const { severity, reported, beginnings, since } = incident
+  const learnedAt = beginnings.at(-1) ?? since
+  if (severity !== "critical" || reported || learnedAt - event.at < noticedWithinMs) return false
+  return ![...all.values()].some(
+    (other) =>
+      other.severity === "critical" &&
+      (other.openedAt ?? Infinity) < learnedAt &&
+      other.id !== incident.id &&
+      (other.resolvedAt ?? Infinity) > event.at,
+  )
 }
 
 /** It ended within its `for` duration, perhaps before a list could say that it had moved a service. */
