@@ -62,7 +62,7 @@ function withTimeServed(incident: Incident, problem: ListedProblem): Incident {
 const noticedWithinMs = 45_000
 
 /**
- * Whether the list is the first news of a critical problem that began while the witness was away (SPEC A24.3).
+ * Whether a critical problem began while the witness was away, and only a list reports it (SPEC A24.3).
  * The witness's return often ends such a problem at once, and the nodes then drop their undelivered pages.
  */
 function hasLastedUnnoticed(incident: Incident, { event }: ListedProblem, all: Incidents): boolean {
