@@ -330,8 +330,12 @@ export function obey(step: ServiceStep, force: Force, since: Instant): void {
   if (replaced !== undefined && isReplaced) exceedForcedEpochs(step, replaced.site, replaced.at)
   hold(step, force, since)
   // The notice may have come through another node, whose join names this one. The anchor's ring then waits
-  // for this node, so a session with the anchor is due at once.
-  if (step.node.peers.has(force.anchor)) setPeer(step.node, force.anchor, { nextHello: step.now })
+  // for this node, so a session with the anchor is due at once. A node that returns to the anchor's site also
+  // greets the other survivors, or the next ring could leave out the owner of a service.
+  const isReturning = self.site === force.site && force.off.includes(self.id)
+  for (const [id, peer] of step.node.peers)
+    if (id === force.anchor || (isReturning && peer.sameSite && !force.off.includes(id)))
+      setPeer(step.node, id, { nextHello: step.now })
   // `hold` has made this the force that the node obeys, so `yieldsTicket` is now true for the tickets that a
   // forced other site may hold. The votes that this site has collected for them may outlast the force, and
   // must not count again after it. `givenUp` makes all votes up to that epoch void.

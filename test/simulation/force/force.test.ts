@@ -244,3 +244,7 @@ test("[FQ5] a node that learns of the force through another greets the anchor at
   const emergency = { seed: 1798701652, shape: "three nodes", reach: "witness", isAged: true } as const
   expect(playEmergency(emergency)).toBeUndefined()
 })
+
+test("[FQ5] returning nodes greet every survivor at once, so that the owner stays in the ring", () => {
+  expect(playEmergency({ ...drawEmergency(1798805496), isAged: true })).toBeUndefined()
+})
