@@ -84,7 +84,6 @@ export class NetworkSearch {
     const sockets = await ofOtherProcesses(ungatedSockets())
     this.#ofResources ??= this.#service.programs.map(scriptedBy)
     const ofResources = this.#ofResources
-    if (networks.length + taps.length === 0 && sockets === undefined) return guestAmong(ofResources)
 
     const marks = this.#service.marks()
     const direct = taps.filter(({ isDirect }) => isDirect)
@@ -98,7 +97,9 @@ export class NetworkSearch {
       scriptedWithMembers,
     )
     const scripted = [...ofResources, ...this.#ofUnits.values()]
-    const delegates = [await delegatesIn(scripted)]
+    // An idle node does not ask the container engine while there is nothing that a container could own.
+    const hasBypass = networks.length + taps.length > 0 || sockets !== undefined
+    const delegates = hasBypass ? [await delegatesIn(scripted)] : []
     if (networks.length + direct.length > 0) delegates.push(await this.#service.delegates())
     const units = delegates.flatMap((each) => each.units)
     const roots = delegates.flatMap((each) => each.roots)
