@@ -218,7 +218,7 @@ export function onNotice(step: ServiceStep, from: NodeId, notice: Notice): void 
       return restarts || !isTooEarly(step, past) ? sendOutcome(step, from, force, past) : undefined
     }
     // This node neither refutes nor yields, so the sender stays cut off from it and keeps asking.
-    if (!mayYield(node, force, since) || mayBeOutdated(node, force, from)) return
+    if (!mayYield(node, force, since, from) || mayBeOutdated(node, force, from)) return
     // The sender is about to give the force up, which this node may just have done.
     if (sign !== undefined && sign.silence > anchorSilenceMax - 2 * noticeInterval) return
     // Both calls only raise an alert, if this node ran services or acknowledged writes during the force.
@@ -280,7 +280,7 @@ function mayBeOutdated(node: ServiceState, { id, anchor, at }: Force, from: Node
 }
 
 /** Whether this node may obey a force that it cannot refute. */
-function mayYield(node: ServiceState, { site, anchor, off }: Force, since: Instant): boolean {
+function mayYield(node: ServiceState, { site, anchor, off }: Force, since: Instant, from: NodeId): boolean {
   // The anchor of an earlier force may rely on this node's answer (SPEC FQ15). So that force has to be
   // replaced by its own anchor or by one that names it, unless this node has been off since.
   const promised = (node.forced?.force ?? awaitedForce(node))?.anchor
@@ -301,8 +301,10 @@ function mayYield(node: ServiceState, { site, anchor, off }: Force, since: Insta
   // A ticket that the forced site cannot hold is no reason to wait, because its holder keeps it.
   const isContested = (ticket: Ticket) =>
     node.config.tickets.some(({ name, sites }) => name === ticket && sites.includes(site))
+  // A holder that has yielded sends this node notices instead of heartbeats, so its last heartbeat is stale.
+  const isSettled = (holder = site) => holder === site || node.sites.get(holder)?.reporter === from
   return sharedTickets(node).every(
-    (state) => !isContested(state.ticket) || (holderHeard(node, state) ?? site) === site,
+    (state) => !isContested(state.ticket) || isSettled(holderHeard(node, state)),
   )
 }
 

@@ -245,6 +245,10 @@ test("[FQ5] a node that learns of the force through another greets the anchor at
   expect(playEmergency(emergency)).toBeUndefined()
 })
 
+test("[FQ5] [FQ11] a node yields as soon as the holder of the ticket has yielded", () => {
+  expect(playEmergency({ ...drawEmergency(1798808086), isAged: true })).toBeUndefined()
+})
+
 test("[FQ5] returning nodes greet every survivor at once, so that the owner stays in the ring", () => {
   expect(playEmergency({ ...drawEmergency(1798805496), isAged: true })).toBeUndefined()
 })
