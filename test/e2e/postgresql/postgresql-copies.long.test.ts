@@ -1,7 +1,7 @@
 // Servers that are started from a copy of a standby. On real servers.
 
 import { execFileSync } from "node:child_process"
-import { appendFileSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
+import { appendFileSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
 import { signal } from "../../support/driver-context.ts"
@@ -88,6 +88,20 @@ it("[PG32] after a start by hand, a standby that the agent restarts streams with
   await a2.resource.monitor()
   await a2.resource.operations.restart(undefined, signal)
   await write(1)
+  await expectSnapshotLockedOut()
+})
+
+it("[PG32] if root owns pgsql_tmp, a standby that was started by hand fails only until its restart", async () => {
+  await formPair()
+  await restartByHand(() => {
+    rmSync(join(a2.data, "base/pgsql_tmp"), { recursive: true, force: true })
+    mkdirSync(join(a2.data, "base/pgsql_tmp"))
+  })
+  expect(JSON.stringify(await a2.resource.monitor().catch(String))).toContain("pgsql_tmp does not belong to")
+  await a2.resource.stop(signal)
+  await a2.join(a1, "0.0.1.1")
+  await write(1)
+  expect(await a2.resource.monitor()).toMatchObject({ kind: "replica" })
   await expectSnapshotLockedOut()
 })
 
