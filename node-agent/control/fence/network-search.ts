@@ -8,7 +8,7 @@ import type { Obstacle } from "../../core/step/obstacle.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import { listProcesses, markedIn, type ProcessMarks, tapsOf } from "../../host/programs/service-processes.ts"
 import {
-  attachedTaps,
+  directTaps,
   type Tap,
   type UngatedNetwork,
   ungatedNetworks,
@@ -80,15 +80,14 @@ export class NetworkSearch {
     // Without the C library there is no gate, and the core stops the service.
     if (native.kind !== "ok") return undefined
     const networks = await ungatedNetworks(native.value)
-    const taps = attachedTaps(native.value)
+    const taps = directTaps(native.value)
     const sockets = await ofOtherProcesses(ungatedSockets())
     this.#ofResources ??= this.#service.programs.map(scriptedBy)
     const ofResources = this.#ofResources
 
     const marks = this.#service.marks()
-    const direct = taps.filter(({ isDirect }) => isDirect)
     // These come first, because systemd or an engine may be slow to answer.
-    const own = guestAmong(ofResources) ?? (await interfaceAmong(marks, networks, direct))
+    const own = guestAmong(ofResources) ?? (await interfaceAmong(marks, networks, taps))
     if (own !== undefined) return own
 
     await this.#readUnits(marks.units, scriptedByUnit)
@@ -100,11 +99,11 @@ export class NetworkSearch {
     // An idle node does not ask the container engine while there is nothing that a container could own.
     const hasBypass = networks.length + taps.length > 0 || sockets !== undefined
     const delegates = hasBypass ? [await delegatesIn(scripted)] : []
-    if (networks.length + direct.length > 0) delegates.push(await this.#service.delegates())
+    if (networks.length + taps.length > 0) delegates.push(await this.#service.delegates())
     const units = delegates.flatMap((each) => each.units)
     const roots = delegates.flatMap((each) => each.roots)
     const delegated = { leaseFile: marks.leaseFile, resources: [], units, roots }
-    const obstacle = guestAmong(scripted) ?? (await interfaceAmong(delegated, networks, direct))
+    const obstacle = guestAmong(scripted) ?? (await interfaceAmong(delegated, networks, taps))
     if (obstacle !== undefined) return obstacle
 
     const hasDelegates = units.length + roots.length > 0

@@ -88,16 +88,15 @@ export interface Tap {
   readonly name: string
   /** As `tapsOf` names it. */
   readonly handle: string
-  readonly isDirect: boolean
 }
 
-/** The tap devices of this namespace that are on a bridge, a switch or another interface. */
-export function attachedTaps(native: Native): readonly Tap[] {
+/** The tap devices of this namespace whose frames reach the LAN without being routed. */
+export function directTaps(native: Native): readonly Tap[] {
   const own = linksIn(native) ?? []
   return own.flatMap((link): readonly Tap[] => {
-    const { name, kind, index, master } = link
-    if (kind === "macvtap" || kind === "ipvtap") return [{ name, handle: `/dev/tap${index}`, isDirect: true }]
-    return kind === "tun" && master !== 0 ? [{ name, handle: name, isDirect: isBridgedToLan(link, own) }] : []
+    const { name, kind, index } = link
+    if (kind === "macvtap" || kind === "ipvtap") return [{ name, handle: `/dev/tap${index}` }]
+    return kind === "tun" && isBridgedToLan(link, own) ? [{ name, handle: name }] : []
   })
 }
 
