@@ -116,6 +116,7 @@ const mirrorNeeds = [
 const mirrorOptions = `Options of the cases of mirrored directories:
   --kernel=oldest|newest  only this kernel
   --seed=N --faults=N     of mirror/faults (default: seed 1, and 100 faults)
+  --first=N               continue an interrupted run at the fault with this number
   --only=KIND,...         draw only these kinds of faults; name one again to draw it more often
   --choose=WORDS,...      take these choices whenever a fault offers them, as a run prints them
   --keep-going            after a failure, go on from a fresh cluster`

@@ -21,6 +21,7 @@ const { values, positionals } = parseArgs({
     kernel: text,
     seed: text,
     faults: text,
+    first: text,
     only: text,
     choose: text,
     "keep-going": { type: "boolean" },
@@ -42,11 +43,13 @@ function chosen<T extends string>(list: string | undefined, all: readonly T[]): 
 const plan = {
   seed: Number(values.seed ?? 1),
   count: Number(values.faults ?? 100),
+  first: Number(values.first ?? 1),
   kinds: chosen(values.only, Object.keys(faults) as FaultKind[]),
   choices: values.choose?.split(",") ?? [],
   keepsGoing: values["keep-going"] === true,
 }
 if (!Number.isInteger(plan.seed) || !(plan.count > 0)) throw new Error("--seed and --faults need a number")
+if (!(plan.first >= 1 && plan.first <= plan.count)) throw new Error(`--first must be from 1 to ${plan.count}`)
 const chosenKernels = chosen(values.kernel, Object.keys(kernels) as Kernel[])
 
 endEverythingAtExit()

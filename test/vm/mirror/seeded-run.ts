@@ -12,6 +12,8 @@ import type { MirroredService } from "./service.ts"
 export interface RunPlan {
   readonly seed: number
   readonly count: number
+  /** The number of the fault at which an interrupted run continues. */
+  readonly first?: number
   readonly kinds: readonly FaultKind[]
   /** Choices that are taken whenever a fault offers them. */
   readonly choices: readonly string[]
@@ -26,13 +28,15 @@ export async function runFaults(
   say: (text: string) => void,
 ): Promise<void> {
   const { lab } = service
+  const skipped = (plan.first ?? 1) - 1
+  const count = plan.count - skipped
   const fresh = plan.keepsGoing ? await lab.save() : undefined
   let ledger = new Ledger(lab)
   let acknowledged = 0
   let failures = 0
   try {
     let primary = await service.settled()
-    for (const [index, kind] of drawKinds(plan).entries()) {
+    for (const [index, kind] of [...drawKinds(plan).entries()].slice(skipped)) {
       const words = [`${index + 1}. ${kind}`]
       const random = createRandom(plan.seed * 100_000 + index + 1)
       const draw = <T>(choices: Readonly<Record<string, T>>): T => {
@@ -68,9 +72,9 @@ export async function runFaults(
   } finally {
     ledger.close()
   }
-  if (failures > 0) throw new Error(`${failures} of ${plan.count} faults with seed ${plan.seed}`)
+  if (failures > 0) throw new Error(`${failures} of ${count} faults with seed ${plan.seed}`)
   say(
-    `     seed ${plan.seed}: ${plan.count} faults, ${acknowledged + ledger.total} acknowledged writes, none lost`,
+    `     seed ${plan.seed}: ${count} faults, ${acknowledged + ledger.total} acknowledged writes, none lost`,
   )
 }
 
