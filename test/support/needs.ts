@@ -96,7 +96,7 @@ const withNamespaces = [
   "witness-deploy",
   "machines",
   "prechecks",
-  "ungated-sockets",
+  ...["ungated-sockets", "ungated-guest"],
   "saved-firewall",
   ...["rehearse-addresses", "rehearse-database"],
   ...[
@@ -434,7 +434,7 @@ export const needs: readonly Need[] = [
     "driver-contract",
     "prechecks",
     "watchdog",
-    "ungated-sockets",
+    ...["ungated-sockets", "ungated-guest"],
     "debian-package",
     ...corosyncPages,
   ]),
