@@ -250,9 +250,13 @@ export const handingOverCourses = {
     world.loseDisk(1)
     world.witnessUp = true
     world.start(1)
-    cluster.run(30)
+    cluster.run(15)
+    // Without the witness's vote, n1 could not get the ticket whatever its data.
+    need(cluster.give(1, { kind: "witness-accept" })?.kind === "done", "the witness is not accepted")
+    cluster.run(15)
     cluster.isolate(2)
     cluster.run(40)
+    need(cluster.status(1).witness.state === "ok", "n1 does not trust the witness")
     need(cluster.owners.length === 0, "promoted without accept-loss")
     return cluster
   },

@@ -351,6 +351,11 @@ export const forceMutations: readonly Mutation[] = [
     "repeatLapseTo(step, restarted)",
     "",
   ]),
+  missedIn(
+    "force-mark-ignored",
+    "[FQ13] a node that loses its record after the ticket had a holder again is not promoted",
+    ["service/replicas/data-checks.ts", "if (!missesMark && reaches(", "if (reaches("],
+  ),
   missedIn("force-beyond-reach", "[FQ1] a site does not replace a force whose database it cannot take over", [
     "force/command.ts",
     "serviceBeyondReach(node, anchor)",
