@@ -1,4 +1,4 @@
-// A unit that starts a guest, on nodes that have no tap device and no other way around the gate (SPEC GB8).
+// A unit that starts a guest, on a node that has no tap device or other interface of that guest (SPEC GB8).
 
 import { afterAll, expect, it } from "vitest"
 import { controlGroup, startSystemd } from "../../support/drivers/entries.ts"
