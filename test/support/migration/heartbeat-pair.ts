@@ -32,6 +32,11 @@ case \${!#} in
 esac
 `
 
+/** Returns the folder with Debian's Heartbeat. Only the first call needs a network. */
+export function fetchHeartbeat(): string {
+  return fetchPackages("heartbeat", ["heartbeat", "libheartbeat2"])
+}
+
 export class HeartbeatPair {
   readonly machines: Machines
   readonly #folder: string
@@ -41,7 +46,7 @@ export class HeartbeatPair {
   /** `haCf` has the lines that both nodes share, besides the nodes and links. */
   constructor({ directory, program }: Workplace, name: string, files: { haCf: string; haresources: string }) {
     const folder = join(directory, name)
-    const unpacked = fetchPackages("heartbeat", ["heartbeat", "libheartbeat2"])
+    const unpacked = fetchHeartbeat()
     this.#folder = folder
     this.machines = new Machines({
       names: nodes,

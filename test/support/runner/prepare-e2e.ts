@@ -5,6 +5,7 @@
 import { fetchKernel, fetchPackages, isKernelThere } from "../../vm/image.ts"
 import { builtProgram, createWorkplace } from "../cluster/workplace.ts"
 import { fetchDaemons } from "../containers/daemon-packages.ts"
+import { fetchHeartbeat } from "../migration/heartbeat-pair.ts"
 import { missingFor } from "../needs.ts"
 import { completeNpmCache } from "./npm-cache.ts"
 
@@ -13,6 +14,7 @@ export async function setup(): Promise<void> {
   // Installed, it would start libvirt at this machine's next boot.
   if (missingFor("recipes").length === 0) fetchPackages("libvirt-daemon-system", ["libvirt-daemon-system"])
   if (missingFor("debian-units").length === 0) fetchDaemons()
+  if (missingFor("like-heartbeat").length === 0) fetchHeartbeat()
   completeNpmCache()
   process.env[builtProgram] = (await createWorkplace("program")).program
 }
