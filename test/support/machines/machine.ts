@@ -122,11 +122,13 @@ export class Machine {
   }
 
   /**
-   * The power fails. The cables go first, because the kernel would otherwise notify the other machines that the
-   * connections have ended. Resolves when all processes have ended.
+   * The power fails. The cables are pulled before the processes are killed, because the kernel would otherwise notify the
+   * other machines that the connections have ended. The processes are frozen before that, so that none reports the lost
+   * carrier to a witness outside the machines' network. Resolves when all processes have ended.
    */
   async turnOff(): Promise<void> {
     if (!this.isOn && !this.isContainer) return
+    this.signal("SIGSTOP")
     for (const link of this.addresses.keys()) this.unplug(link)
     await this.#halt()
     this.#forget()
@@ -264,7 +266,7 @@ export class Machine {
     const power = this.#power
     if (power?.isRunning !== true) return
     const all = this.#sharing("uts")
-    signalAll([this.pidOf(power)], "SIGKILL")
+    signalAll([...this.processes(), this.pidOf(power)], "SIGKILL")
     // The machine is not gone until the parents outside have reaped their children, which a stopped parent cannot do.
     signalAll(all, "SIGCONT")
     await power.ended
