@@ -41,7 +41,8 @@ export class GrowingCluster {
     afterEach(async ({ task }) => {
       if (task.result?.state !== "fail") return
       for (const each of this.#names.filter((node) => this.machines.of(node).isOn)) {
-        const { output } = await this.machines.on(each, "cat invite.log || true; quorumbeat status")
+        const log = "tail -n 60 /proc/$(cat agent.pid)/fd/1"
+        const { output } = await this.machines.on(each, `set +e; cat invite.log; ${log}; quorumbeat status`)
         process.stderr.write(`${each}:\n${output}\n`)
       }
     })
