@@ -8,7 +8,12 @@ import { type PlacementCase, placementCases, placementCib } from "../../support/
 import { type Product, sideBySide } from "../../support/migration/side-by-side.ts"
 
 const cases = Object.entries(placementCases)
+type Cases = typeof cases
+const expiry = cases.filter(([name]) => name === "expiry")
+const others = cases.filter(([name]) => name !== "expiry")
 const stepLimit = 90_000
+/** In ms. By then, the failure of a crash in the case `expiry` has expired, and Pacemaker has cleared it. */
+const clearedAfter = 45_000
 /** Samples, one every half second, for which a placement must last. */
 const lasting = 16
 
@@ -48,33 +53,42 @@ async function course(group: LoggedGroup, product: Product) {
   }
   const steps: Record<string, string>[] = []
   /** A retry shows a service that is down for a moment, so that need not last until the step ends. */
-  const settle = async (): Promise<void> => {
+  const settle = async (some: Cases): Promise<Record<string, string>> => {
     const samples: (readonly string[])[] = []
     const seen: Record<string, string> = {}
     const end = now() + stepLimit
     while (
       now() < end &&
-      cases.some(([name, layout]) => seen[name] !== expected(layout, product.name)[steps.length])
+      some.some(([name, layout]) => seen[name] !== expected(layout, product.name)[steps.length])
     ) {
       await sleep(500)
       if (samples.push(running(group)) < lasting) continue
-      for (const [name] of cases) {
+      for (const [name] of some) {
         const recent = new Set(samples.slice(-lasting).map((all) => placementOf(name, all)))
         if (recent.size === 1 || seen[name] !== "") seen[name] = [...recent].join(" or ")
       }
     }
-    steps.push(seen)
+    return seen
   }
-  const crash = async (broken: (node: string) => readonly string[]): Promise<void> => {
-    for (const [name, { fault = "exit 1" }] of cases) {
+  const fail = (some: Cases, broken: (node: string) => readonly string[]): void => {
+    for (const [name, { fault = "exit 1" }] of some) {
       const beside = nodeOf(`${name}_x`)
       const node = (placed.running().includes(`${name}_f.${beside}`) ? beside : nodeOf(`${name}_f`)) ?? "a"
       for (const each of broken(node)) placed.breakStart(`${name}_f`, each, fault)
       placed.crash(`${name}_f`, node)
     }
-    await settle()
   }
-  await settle()
+  let clearedAt = now()
+  /** Pacemaker overlooks a failure that expires while it is busy with others, so `expiry` fails last. */
+  const crash = async (broken: (node: string) => readonly string[]): Promise<void> => {
+    fail(others, broken)
+    await settle(others)
+    await sleep(Math.max(0, clearedAt - now()))
+    fail(expiry, broken)
+    clearedAt = now() + clearedAfter
+    steps.push(await settle(cases))
+  }
+  steps.push(await settle(cases))
   for (const [name] of cases) homes.set(name, nodeOf(`${name}_x`) ?? "a")
   placed.takeStarts()
   await crash(() => [])

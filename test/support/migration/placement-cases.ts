@@ -150,10 +150,7 @@ export const placementCases: Readonly<Record<string, PlacementCase>> = {
     ],
     outcomes: ["f1 r1 x1", "f2 r2 x2", "r2 x2"],
   },
-  /**
-   * Each fault makes one start fail. The resource returns to its preferred node when that has expired.
-   * Pacemaker overlooks a failure that expires while it waits for the start of `timeout`.
-   */
+  /** Each fault makes one start fail. The resource returns to its preferred node when that has expired. */
   expiry: {
     resources: [failing({ "failure-timeout": "30s", "resource-stickiness": "0" })],
     fault: "rm $fault; exit 1",
