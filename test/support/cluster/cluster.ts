@@ -164,6 +164,8 @@ export class Cluster {
   /** The power of these machines fails. */
   async turnOff(...nodes: readonly string[]): Promise<void> {
     const agents = nodes.map((node) => this.agent(node))
+    // Pulling the cables takes time, in which a node that still runs could report the loss of another.
+    for (const { machine } of agents) machine.signal("SIGSTOP")
     await Promise.all(agents.flatMap(({ machine, child }) => [machine.turnOff(), child?.ended]))
   }
 
