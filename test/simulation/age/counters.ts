@@ -6,7 +6,7 @@
  */
 
 import { followedSequenceMax } from "../../../node-agent/core/recovery/forgotten.ts"
-import { ringProbeBase } from "../../../node-agent/core/ring/peers.ts"
+import { ringProbeBase, unreadMax } from "../../../node-agent/core/ring/peers.ts"
 import { requestsOfStart } from "../../../node-agent/core/ticket/ticket-lease.ts"
 import { u16Max, u32Max, u48Max } from "../../../protocol/bytes.ts"
 import { queuedEventsMax } from "../../../protocol/events/queue.ts"
@@ -291,6 +291,7 @@ export const counters: readonly Counter[] = [
     kind: "bounded",
     most: 17,
   },
+  { name: "unread probes of a peer", paths: ["node.peers.*.unread"], kind: "bounded", most: unreadMax },
   { name: "breaks of a peer", paths: ["node.steadiness.*.breaks.length"], kind: "bounded", most: 99 },
   { name: "requests to a peer", paths: ["node.steadiness.*.{requests,answers}"], kind: "bounded", most: 410 },
   { name: "remembered pings", paths: ["**.links.*.pinged.length"], kind: "bounded", most: 32 },

@@ -1,43 +1,85 @@
 /**
- * SPEC R7.5: a node that wakes from a stall first reads the frames that have waited in its socket, among them
- * the joins that accused it. Its return must not push a healthy member out of the ring.
+ * SPEC R5.9, R7.5, R9.3: a node that wakes from a stall first reads the frames that have waited in its socket,
+ * among them the joins that accused it. Its return must not push a healthy node out of the ring.
  */
 import { expect, test } from "vitest"
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { initialised, invited } from "../../support/invited.ts"
 import { isLongRun } from "../../support/long-run.ts"
 import { World } from "../world/world.ts"
 
-const config = invited(initialised("industrial"), 3).active
-const seeds = Array.from(
-  { length: Number(process.env.SEEDS ?? 1) * (isLongRun ? 100 : 20) },
-  (_, at) => at + 1,
-)
+const pair = invited(initialised("industrial", "witness"), 2).active
+const three = invited(initialised("industrial"), 3).active
+const four = invited(initialised("industrial"), 4).active
 
-/** Unlike `thaw`, this charges CPU time for each waiting event, so the peers act while the node catches up. */
-function thawSlowly(world: World, id: number): void {
-  const host = world.host(id)
-  for (const event of host.held.splice(0)) world.processors.run(host, event)
-  world.thaw(id)
-}
+const factor = Number(process.env.SEEDS ?? 1) * (isLongRun ? 5 : 1)
+const seeds = (count: number) => Array.from({ length: count * factor }, (_, index) => index + 1)
 
-test.each(seeds)("[R7] seed %i: the others keep their ring and service when a node wakes up", (seed) => {
+/** The seed draws which node stalls, and when. A hop takes as long as between real agents. */
+function stall(config: ClusterConfig, seed: number) {
   const random = createRandom(Math.imul(seed, 0x846ca68b))
-  const stalled = 1 + (seed % 3)
+  const between = (least: number, most: number) => least + (most - least) * draw(random)
+  const stalled = 1 + (seed % config.nodes.length)
   const world = new World(config, { seed, jitter: 0.2, lanDelay: 0.1 })
   world.start()
-  world.run(3_000 + 200 * draw(random))
-  world.processors.cost = { step: 0.5 + draw(random), cores: draw(random) < 0.5 ? 2 : 3 }
+  world.run(between(3_000, 3_200))
+  world.processors.cost = { step: 0.45 }
   world.freeze(stalled)
-  world.run(1_500 + 1_000 * draw(random))
-  const logged = world.log.length
-  thawSlowly(world, stalled)
-  world.run(2_500)
+  return { world, stalled, between }
+}
 
-  const ofOthers = world.log.slice(logged).filter(({ node }) => node !== stalled)
-  const rings = ofOthers.filter(({ event }) => event === "commit").map(({ fields }) => fields.members)
-  expect(new Set(rings)).toEqual(new Set(["1,2,3"]))
-  expect(ofOthers.filter(({ event }) => event === "node-down" || event === "service-stopping")).toEqual([])
+/** Wakes the node, and returns the services that other nodes stop from then on. */
+function expectReturn(world: World, stalled: number, meanwhile?: () => void) {
+  const logged = world.log.length
+  // Each waiting event takes CPU time, so the peers act while the node catches up.
+  const host = world.host(stalled)
+  for (const event of host.held.splice(0)) world.processors.run(host, event)
+  world.thaw(stalled)
+  meanwhile?.()
+  world.run(4_000)
+
+  const log = world.log.slice(logged).filter(({ node }) => node !== stalled)
+  const others = [...world.hosts.keys()].filter((id) => id !== stalled)
+  for (const { fields } of log.filter(({ event }) => event === "view-installed"))
+    expect(String(fields.members).split(",").map(Number)).toEqual(expect.arrayContaining(others))
+  expect(world.core(stalled).view?.members).toHaveLength(world.hosts.size)
   expect(world.active("s1")).toHaveLength(1)
   expect(world.violations).toEqual([])
+  return log.filter(({ event }) => event === "service-stopping")
+}
+
+test.each(seeds(12))(
+  "[R7] seed %i: a node wakes up after a second, while another one is briefly late",
+  (seed) => {
+    const { world, stalled, between } = stall(three, seed)
+    world.run(between(700, 1_700))
+    const late = stalled === 3 ? 2 : 3
+    const delay = () => {
+      world.runUntil(() => world.core(stalled).membership.kind === "gather", 200)
+      world.freeze(late)
+      world.run(between(40, 70))
+      world.thaw(late)
+    }
+    expect(expectReturn(world, stalled, delay)).toEqual([])
+  },
+)
+
+test.each(seeds(3))("[R5] seed %i: a node wakes up after more than a minute", (seed) => {
+  for (const config of [pair, three]) {
+    const { world, stalled, between } = stall(config, seed)
+    world.run(between(60_000, 120_000))
+    expect(expectReturn(world, stalled)).toEqual([])
+  }
+})
+
+test.each(seeds(16))("[R9] seed %i: a node wakes up while the others form a ring without it", (seed) => {
+  const { world, stalled, between } = stall(four, seed)
+  const other = world.core(stalled === 1 ? 2 : 1)
+  expect(world.runUntil(() => other.membership.kind === "gather", 1_000)).toBe(true)
+  world.run(between(0, 4))
+  const logged = world.log.length
+  // The ring may have to form twice, which can outlast the rest of the lease (SPEC S6.2).
+  expectReturn(world, stalled)
+  expect(world.log.slice(logged).filter(({ fields }) => fields.reason === "commit-unanswered")).toEqual([])
 })
