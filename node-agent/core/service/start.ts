@@ -38,6 +38,7 @@ export function startServices(
     gateFault: undefined,
     hasLeftovers: undefined,
     addedServices: undefined,
+    overruns: undefined,
     firewall: undefined,
     isWatchdogShared: undefined,
     expectedObstacles: undefined,

@@ -159,6 +159,34 @@ describe("[S22] within a membership", () => {
     expect([...world.host(1).running.keys()]).toEqual([])
     expect(world.active(ledger)).toEqual([nodeId(2)])
   })
+
+  test.each([
+    { pause: "freeze", wake: "thaw", isConfirmed: true, stopTime: 5 },
+    { pause: "freeze", wake: "thaw", isConfirmed: true, stopTime: 3000 },
+    { pause: "suspend", wake: "resume", isConfirmed: true, stopTime: 5 },
+    { pause: "freeze", wake: "thaw", isConfirmed: false, stopTime: 5 },
+  ] as const)(
+    "a node rejoins a second after $wake, and stops in $stopTime ms. Confirmed and reported once: $isConfirmed",
+    ({ pause, wake, isConfirmed, stopTime }) => {
+      const world = new World(configOf("1x3", operator), { seed: 1, serviceDelay: stopTime })
+      world.start()
+      world.run(12_000)
+      expect(world.active(ledger)).toEqual([nodeId(1)])
+      world[pause](1)
+      world.run(3000)
+      if (isConfirmed) world.command(2, { kind: "fence-confirm", node: nodeId(1) })
+      world.run(5000)
+      world.cut(1, 2)
+      world.cut(1, 3)
+      world[wake](1)
+      world.run(1000)
+      world.heal()
+      world.run(8000)
+      const seen = world.log.map(({ event }) => event).filter((event) => event.startsWith("dual-active"))
+      expect(seen).toEqual(isConfirmed ? ["dual-active", "dual-active-ended"] : [])
+      expect(world.active(ledger)).toHaveLength(1)
+    },
+  )
 })
 
 describe("[S22] a service that this node did not start", () => {
