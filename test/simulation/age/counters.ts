@@ -306,7 +306,7 @@ export const counters: readonly Counter[] = [
     name: "keys, generators and round trips",
     paths: [
       "**.samples.*",
-      "**.links.*.jitter",
+      "**.links.*.{rtt,jitter}",
       "**.basis.{left,right}",
       "node.{random.state,startId}",
       "arbiter.lastDocuments.*.start",
