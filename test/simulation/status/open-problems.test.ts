@@ -95,6 +95,12 @@ it.each(faults.map(([kind, scene, act]) => ({ kind, scene, act })))(
   },
 )
 
+it("a page names the node once on which its remedy is to be followed", () => {
+  const { answer } = played("pair without the witness")
+  const { fix } = openProblems(answer).find(({ code }) => code === "witness-unreachable") ?? {}
+  expect(fix).toMatch(new RegExp(`^On ${answer.status.node.name}: Check .* this node`))
+})
+
 const standby =
   (...ids: readonly number[]): Act =>
   (world) => {

@@ -42,6 +42,11 @@ function standbys({ node, peers }: NodeStatus): readonly Problem[] {
 /** Advice is written for a reader at the node's terminal. The reader of a page needs the node's name. */
 const refersToReporter = /\b(here|this (node|machine|host|agent))\b/i
 
+function withPlace(fix: string, node: string): string {
+  const place = `On ${node}: `
+  return refersToReporter.test(fix) && !fix.startsWith(place) ? place + fix : fix
+}
+
 export function bySubject({ finding, text, fix }: Problem, status: NodeStatus): readonly OpenProblem[] {
   const targets = [entryOf(finding).paging.targets(finding, status)].flat()
   return targets.map(({ kind, subject, node, isOwn, isPlanned }) => ({
@@ -52,6 +57,6 @@ export function bySubject({ finding, text, fix }: Problem, status: NodeStatus): 
     ...(isOwn && { isOwn }),
     ...(isPlanned && { isPlanned }),
     text,
-    ...(fix && { fix: refersToReporter.test(fix) ? `On ${status.node.name}: ${fix}` : fix }),
+    ...(fix && { fix: withPlace(fix, status.node.name) }),
   }))
 }
