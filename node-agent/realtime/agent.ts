@@ -267,6 +267,7 @@ class Agent {
       realtime,
       now: monotonicNow,
       received: (link, bytes) => this.#received(link, bytes),
+      replaced: (link, slot) => this.#deliver({ kind: "frame-replaced", link, slot }),
       answerForeign: (bytes, host) => this.#removals.answer(bytes, host),
       log: (level, event, fields) => this.#log(level, event, fields),
     })

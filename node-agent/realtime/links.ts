@@ -11,6 +11,7 @@ import { SpareLinks, spawnSpareLink } from "../host/spares/spare-links.ts"
 export interface LinksOptions extends UdpOptions {
   readonly scheduling: "auto" | "none"
   readonly realtime: RealtimeReport
+  readonly replaced: (link: number, slot: number) => void
 }
 
 export class Links {

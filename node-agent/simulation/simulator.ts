@@ -98,6 +98,7 @@ export class Simulator {
       host: (id) => this.hosts.get(nodeId(id)),
       arrive: (to, link, bytes) =>
         this.processors.run(to, () => this.event(to.id, { kind: "datagram-received", link, bytes })),
+      replaced: (from, link, slot) => this.event(from.id, { kind: "frame-replaced", link, slot }),
     })
     this.uplink = new Uplink({
       cuts: this.network.cuts,

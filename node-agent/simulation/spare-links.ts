@@ -35,18 +35,20 @@ export class SpareLinks {
     this.#around = around
   }
 
-  /** Calls `deliver` when the frame has arrived, unless a newer one replaces it first. */
+  /** Calls `deliver` when the frame has arrived, and `replaced` if it takes the place of a queued one. */
   carry(
     spare: SpareLink,
     way: string,
     { bytes, slot }: { readonly bytes: Uint8Array; readonly slot?: number },
-    deliver: () => void,
+    { deliver, replaced }: { readonly deliver: () => void; readonly replaced: (slot: number) => void },
   ): void {
     if (spare.kind !== "serial") return this.#around.after(this.#diskDelay(slot), deliver)
     const waiting = this.#lines.get(way)
     const others = (waiting ?? []).filter(
       (each) => slot === undefined || each.slot !== slot || each.isStarted,
     )
+    if (slot !== undefined && others.length < (waiting ?? []).length)
+      this.#around.after(0, () => replaced(slot))
     this.#lines.set(way, [...others, { slot, deliver, isStarted: false, left: bytes.length + framing }])
     if (waiting === undefined) this.#sendPiece(way, spare.baud)
   }

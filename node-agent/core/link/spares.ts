@@ -68,6 +68,14 @@ export function noteFirstOverSpare(step: LinksStep, from: NodeId, link: number, 
   if (link >= step.node.self.links.length && slotOf(kind) !== undefined) useSpares(step, from)
 }
 
+/** The peer at the other end of the line must not count a replaced frame as lost (SPEC SL5). */
+export function noteReplaced(node: LinksState, line: number, slot: number): void {
+  // Hellos are not counted as sent in the first place.
+  if (slot === slotOf("hello")) return
+  for (const id of node.links.peers.keys())
+    for (const [index, link] of sparesTo(node, id)) if (index === line && link.sent > 0) link.sent -= 1
+}
+
 /** Decides whether the ring depends on spare links. Called in each step. */
 export function followSpares({ node, now }: LinksStep): void {
   const { spares, peers } = node.links

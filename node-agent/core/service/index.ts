@@ -77,6 +77,7 @@ type ServiceEvent = Exclude<
       | "paths-checked"
       | "health-sampled"
       | "file-compared"
+      | "frame-replaced"
       | "hold-changed"
       | "removed-node-heard"
       | "forced-stranger-heard"

@@ -4,7 +4,7 @@
  *
  *   offset  bytes
  *        0      2  length of the content
- *        2      1  slot of a frame, 0 for none, 255 for a report as JSON
+ *        2      1  slot of a frame, 0 for none, 254 for the slot of a replaced frame, 255 for a report as JSON
  *        3         content
  */
 
@@ -31,11 +31,14 @@ export interface SpareReport {
 export type SpareMessage =
   | { readonly kind: "frame"; readonly bytes: Uint8Array; readonly slot: number | undefined }
   | { readonly kind: "report"; readonly report: SpareReport }
+  | { readonly kind: "replaced"; readonly slot: number }
 
 const headerBytes = 3
+const replacedMark = 254
 const reportMark = 255
 
 export function encodeMessage(message: SpareMessage): Buffer {
+  if (message.kind === "replaced") return Buffer.from([0, 1, replacedMark, message.slot])
   const isFrame = message.kind === "frame"
   const content = isFrame ? message.bytes : Buffer.from(JSON.stringify(message.report))
   const header = Buffer.alloc(headerBytes)
@@ -61,11 +64,14 @@ export class MessageReader {
       const mark = this.#rest[2]
       const content = this.#rest.subarray(headerBytes, end)
       this.#rest = this.#rest.subarray(end)
-      this.#received(
-        mark === reportMark
-          ? { kind: "report", report: JSON.parse(content.toString("utf8")) as SpareReport }
-          : { kind: "frame", bytes: content, slot: mark || undefined },
-      )
+      this.#received(decodeMessage(mark, content))
     }
   }
+}
+
+function decodeMessage(mark: number | undefined, content: Buffer): SpareMessage {
+  if (mark === replacedMark) return { kind: "replaced", slot: content.readUInt8() }
+  if (mark === reportMark)
+    return { kind: "report", report: JSON.parse(content.toString("utf8")) as SpareReport }
+  return { kind: "frame", bytes: content, slot: mark || undefined }
 }

@@ -22,6 +22,8 @@ export interface SpareDevice {
 
 export interface SpareDeviceOptions {
   readonly received: (frame: Uint8Array) => void
+  /** Called when a queued frame gives way to a newer one. */
+  readonly replaced?: (slot: number) => void
   /** Called when the device becomes unusable. */
   readonly failed: (reason: string) => void
 }
@@ -51,6 +53,7 @@ export async function runSpareLink(setup: SpareSetup, descriptor: number): Promi
   const open = (): void => {
     const options: SpareDeviceOptions = {
       received: (bytes) => tell({ kind: "frame", bytes, slot: undefined }),
+      replaced: (slot) => tell({ kind: "replaced", slot }),
       failed: (reason) => device !== undefined && failed(reason),
     }
     try {

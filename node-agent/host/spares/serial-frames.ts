@@ -39,7 +39,8 @@ export class SerialQueue {
   #waiting: readonly Waiting[] = []
   #next = 0
 
-  add(frame: Uint8Array, slot: number | undefined): void {
+  /** Returns the number of queued frames that this one replaces. */
+  add(frame: Uint8Array, slot: number | undefined): number {
     const checksum = Buffer.alloc(checksumBytes)
     checksum.writeUInt32BE(crc32(frame))
     const added = { id: this.#next, slot, bytes: Buffer.concat([frame, checksum]), sent: 0 }
@@ -50,6 +51,7 @@ export class SerialQueue {
         ? deferrable.slice(0, -deferrableMax + 1)
         : this.#waiting.filter((each) => each.slot === slot && each.sent === 0)
     this.#waiting = [...this.#waiting.filter((each) => !outdated.includes(each)), added]
+    return outdated.length
   }
 
   /** Returns the next encoded piece, or undefined if the queue is empty. */

@@ -23,6 +23,7 @@ const stuckBytes = 4_096
 
 export class SerialPort implements SpareDevice {
   readonly #setup: SpareSetup
+  readonly #options: SpareDeviceOptions
   readonly #queue = new SerialQueue()
   readonly #descriptor: number
   readonly #input: ReadStream
@@ -35,6 +36,7 @@ export class SerialPort implements SpareDevice {
   /** Throws if the device is not a usable serial line. */
   constructor(setup: SpareSetup, options: SpareDeviceOptions) {
     this.#setup = setup
+    this.#options = options
     const flags = constants.O_RDWR | constants.O_NOCTTY | constants.O_NONBLOCK
     const descriptor = openSync(setup.device, flags)
     try {
@@ -54,7 +56,8 @@ export class SerialPort implements SpareDevice {
   }
 
   send(frame: Uint8Array, slot: number | undefined): void {
-    this.#queue.add(frame, slot)
+    const replaced = this.#queue.add(frame, slot)
+    if (replaced > 0 && slot !== undefined) this.#options.replaced?.(slot)
     if (this.#timer === undefined) this.#write()
   }
 

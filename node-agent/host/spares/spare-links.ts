@@ -20,6 +20,7 @@ export interface SpareLinksOptions {
   /** Starts this program with these parameters and a socket as descriptor 3. */
   readonly start: (parameters: readonly string[]) => ChildProcess
   readonly received: (link: number, bytes: Uint8Array) => void
+  readonly replaced: (link: number, slot: number) => void
   readonly log: (level: LogLevel, event: string, fields: LogFields) => void
 }
 
@@ -175,6 +176,7 @@ class SpareLink {
     const reader = new MessageReader((message) => {
       this.#silentChecks = 0
       if (message.kind === "frame") return this.#options.received(this.number, message.bytes)
+      if (message.kind === "replaced") return this.#options.replaced(this.number, message.slot)
       this.#accessTime = message.report.accessTime
       this.#note(message.report.reason)
     })

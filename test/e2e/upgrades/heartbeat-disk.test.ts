@@ -42,7 +42,7 @@ function start(program: string, device: string, self: number) {
   const state = { received: 0, fault: "" }
   const reader = new MessageReader((message) => {
     if (message.kind === "frame") state.received += 1
-    else state.fault = message.report.reason
+    else if (message.kind === "report") state.fault = message.report.reason
   })
   socket.on("data", (chunk: Buffer) => reader.push(chunk))
   const bytes = Buffer.alloc(1_000, 7)

@@ -94,6 +94,25 @@ describe("all networks fail", () => {
     undisturbed(world, 10_000)
   })
 
+  test.each([
+    { baud: 115_200, loss: 0, levels: ["up"] },
+    { baud: 19_200, loss: 0, levels: ["up"] },
+    { baud: 9_600, loss: 0, levels: ["up"] },
+    { baud: 9_600, loss: 0.3, levels: expect.arrayContaining(["suspect"]) },
+  ])("[SL5] beside a faster disk, a line of $baud baud is rated by its own loss of $loss", (course) => {
+    const links = [disk, `${line},${course.baud}`]
+    const world = formed([links, links], { lease_ms: 3_250 })
+    world.cuts.add("/0")
+    for (const way of ["1>2/2", "2>1/2"]) world.lossy.set(way, course.loss)
+    const levels = new Set()
+    for (let past = 0; past < 60_000; past += 100) {
+      world.run(100)
+      for (const id of [1, 2])
+        for (const peer of world.core(id).links.peers.values()) levels.add(peer.links[2]?.level)
+    }
+    expect([...levels]).toEqual(course.levels)
+  })
+
   test("[SL1] three nodes with one line: the two that it joins continue", () => {
     const world = formed([[line], [line], []])
     world.cuts.add("/0")

@@ -28,6 +28,7 @@ function started(config: ClusterConfig, script: string) {
       return child
     },
     received: (link, bytes) => received.push(`${link} ${Buffer.from(bytes)}`),
+    replaced: (link, slot) => received.push(`${link} replaced ${slot}`),
   })
   onTestFinished(() => {
     links.close()
@@ -38,6 +39,12 @@ function started(config: ClusterConfig, script: string) {
 
 /** Sends everything back. */
 const echo = `const s = new (require("net").Socket)({ fd: 3 }); s.pipe(s)`
+
+it("[SL5] the agent learns of a frame that the process of a line has replaced", async () => {
+  const notice = `Buffer.from([${encodeMessage({ kind: "replaced", slot: 3 }).join()}])`
+  const { received } = started(configOf("serial:/dev/ttyS0"), `${echo}; s.write(${notice})`)
+  await expect.poll(() => received, { timeout: 30_000 }).toEqual(["1 replaced 3"])
+})
 
 it("[SL8] frames go to the process of their link, also after a live change gave it another number", async () => {
   const { links, children, received } = started(configOf("serial:/dev/ttyS0", "disk:/dev/sdx"), echo)
