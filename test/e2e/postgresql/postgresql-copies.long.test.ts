@@ -40,7 +40,11 @@ async function noteAfterWrite(): Promise<string | undefined> {
   return a1.resource.notes().find(({ effect }) => effect === "unsafe")?.text
 }
 
-const overTcp = () => a1.ask("SELECT pid FROM pg_stat_replication WHERE client_addr IS NOT NULL ORDER BY pid")
+/** The standby's agent also queries the primary through a WAL sender, which stays in the state `startup`. */
+const overTcp = () =>
+  a1.ask(
+    "SELECT pid FROM pg_stat_replication WHERE client_addr IS NOT NULL AND state <> 'startup' ORDER BY pid",
+  )
 
 async function restartByHand(whileStopped?: () => void): Promise<void> {
   a2.run("pg_ctl", "-D", a2.data, "-w", "stop")

@@ -9,7 +9,9 @@ const sites = useDatabaseSites("2x1")
 it("[RS24] [RS27] writes wait for the other site, and the primary continues alone when the WAN is cut", async () => {
   const { machines } = sites.scene
   const primary = await sites.whole()
-  expect(await ask(primary, "SELECT sync_state FROM pg_stat_replication")).toEqual(["sync"])
+  expect(await ask(primary, "SELECT sync_state FROM pg_stat_replication WHERE state <> 'startup'")).toEqual([
+    "sync",
+  ])
   machines.wan.cut("a", "b")
   expect(await sites.writer().finally(() => machines.wan.repair())).toBe(primary)
   expect(await sites.whole()).toBe(primary)
