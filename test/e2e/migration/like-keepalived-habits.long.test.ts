@@ -35,9 +35,10 @@ it("[CK13] each habit puts its address on the same nodes as under keepalived", a
 async function pair(product: Product): Promise<PageMachines> {
   const workplace = await createWorkplace(`habits-${product}`)
   const machines = new PageMachines(workplace, ["own", ...nodes], { disks: { lab: {} } })
-  onTestFinished(async () => {
+  onTestFinished(async ({ task }) => {
     await machines.end()
-    removeWorkplace(workplace)
+    if (task.result?.state === "fail") process.stderr.write(`logs and traces: ${workplace.directory}\n`)
+    else removeWorkplace(workplace)
   })
   await machines.start("witness.example")
   for (const node of nodes) {
