@@ -225,6 +225,27 @@ test("[CK5] an earlier preferred check outweighs a later one", () => {
   expect(starts(world)).toEqual([1, 3])
 })
 
+test.each([
+  { key: "stopped_by", pendingFor: 8_000, owner: 1 },
+  { key: "any_of", pendingFor: 8_000, owner: 1 },
+  { key: "any_of", pendingFor: 30_000, owner: 2 },
+])("[CK7] a start waits for a check with $key as long as its source may run: $pendingFor ms", (course) => {
+  const source = { ...check[0], keepalived: true, watch: true, timeout_ms: 10_000 }
+  const derived = { name: "derived", [course.key]: ["proxy"], interval_ms: 500, fall: 100 }
+  const config = calmConfigOf("1x2", {
+    check: [source, derived],
+    service: [service(ledger, { ...selfLease, require: ["derived"] })],
+  })
+  const world = new World(config, { seed: 1 })
+  // With fewer failed runs than `fall`, the check stays pending, as it does during the source's first run.
+  world.services.checks.troubles.set("1:derived", "fails")
+  world.start()
+  world.run(course.pendingFor)
+  world.services.checks.troubles.clear()
+  world.run(ample)
+  expect(starts(world)).toEqual([course.owner])
+})
+
 test("[CK7] a rare check that passes everywhere does not keep a service down after a move", () => {
   const config = calmConfigOf("1x2", {
     check: [check[0], { ...check[1], interval_ms: 600_000 }],

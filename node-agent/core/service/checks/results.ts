@@ -58,6 +58,14 @@ export function settleTime({ checks = [] }: ClusterConfig, names: readonly strin
   return millis(Math.max(0, ...periods) + slack)
 }
 
+/** How long these checks may wait for the first runs of the checks that they follow (SPEC CK13.1). */
+export function sourceTime(config: ClusterConfig, names: readonly string[]): Millis {
+  const named = (wanted: readonly string[]) =>
+    (config.checks ?? []).filter(({ name }) => wanted.includes(name))
+  const sources = named(named(names).flatMap(({ anyOf, stoppedBy = [] }) => anyOf ?? stoppedBy))
+  return millis(Math.max(0, ...sources.map(({ name, timeout }) => timeout + sourceTime(config, [name]))))
+}
+
 export function hasChecks(service: ServiceConfig): boolean {
   return service.prefer !== undefined || service.require !== undefined
 }

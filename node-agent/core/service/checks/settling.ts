@@ -2,11 +2,11 @@
  * When health checks move a service, and when its start waits for them (SPEC CK6, CK7). The coordinator acts
  * on a difference between nodes only after every node has had the time to notice the same event. Pure.
  */
-import type { NodeId } from "../../../../protocol/units.ts"
+import { millis, type NodeId } from "../../../../protocol/units.ts"
 import { type Candidacy, isAble, isHeldByManualMode, targetOf } from "../coordinator/candidates.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState } from "../state.ts"
-import { advantageOver, flawOn, hasChecks, passesOn, settleTime, unpassedOn } from "./results.ts"
+import { advantageOver, flawOn, hasChecks, passesOn, settleTime, sourceTime, unpassedOn } from "./results.ts"
 import { checksOf } from "./runs.ts"
 
 /** The conditions that the coordinator has to time for a service. */
@@ -45,7 +45,11 @@ function startable(node: ServiceState, { service, view }: Candidacy): TimedCondi
   const awaited = checksOf(service).filter((check) =>
     members.some((member) => !passesOn(view, member, check)),
   )
-  return { what: `checks:${service.name}`, wait: settleTime(node.config, awaited) }
+  const pending = awaited.filter((check) =>
+    members.some((member) => passesOn(view, member, check) === undefined),
+  )
+  const wait = millis(settleTime(node.config, awaited) + sourceTime(node.config, pending))
+  return { what: `checks:${service.name}`, wait }
 }
 
 /** Whether a result that may be about to arrive would put the service on another node than `target`. */
