@@ -4,7 +4,7 @@
  *
  *   offset  bytes
  *        0      2  length of the content
- *        2      1  slot of a frame, 0 for none, 254 for the slot of a replaced frame, 255 for a report as JSON
+ *        2      1  slot of a frame, 0 for none, 254 if a frame was replaced, 255 for a report as JSON
  *        3         content
  */
 
