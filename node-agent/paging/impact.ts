@@ -7,7 +7,7 @@ import type { Whereabouts } from "../../protocol/verdict.ts"
 import { problemKey } from "../../protocol/witness/reported-problems.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 import { named } from "../status/verdict/overview/words.ts"
-import { whereaboutsIn } from "../status/verdict/whereabouts.ts"
+import { possibleHolders, whereaboutsIn } from "../status/verdict/whereabouts.ts"
 
 export interface Moves {
   /** By service. Times are readings of the monotonic clock. */
@@ -95,15 +95,21 @@ export function impactOf(status: NodeStatus, { places }: Moves, now: number): st
 function wordsFor(
   { name, runs, site }: Whereabouts,
   now: string,
-  { services, rights }: NodeStatus,
+  status: NodeStatus,
 ): { readonly one: string; readonly many: string } {
+  const { services, rights } = status
   const is = (state: string) => ({ one: `is ${state}`, many: `are ${state}` })
   const running = (where: string) => ({ one: `${now}runs ${where}`, many: `${now}run ${where}` })
-  const { owner, state } = services.find((each) => each.name === name) ?? {}
+  const { owner, state, ticket } = services.find((each) => each.name === name) ?? {}
   if (runs === "elsewhere") return running(`at site ${site}`)
   if (!rights.voice.held)
     return is("down without quorum, unless the nodes that are out of reach have taken over")
   if (runs === "here") return running(`on ${owner}`)
+  const unheard = possibleHolders(status, ticket).join(" or ")
+  if (runs === "nowhere" && unheard !== "")
+    return is(
+      `down at site ${status.node.site}, but may be running on an unreachable node of site ${unheard}`,
+    )
   if (runs === "nowhere") return is(state === "starting" ? `down, and starting on ${owner}` : "down")
   const idle = {
     stopped: "stopped on purpose",

@@ -22,7 +22,14 @@ import { withDataLines } from "./services/local-data.ts"
 import { withPointerDoubts } from "./services/pointers.ts"
 import { siteLossProblems } from "./site-loss.ts"
 import { threatsIn } from "./threats.ts"
-import { lostTickets, primaryDownIn, standbyLines, standbysIn, whereaboutsIn } from "./whereabouts.ts"
+import {
+  lostTickets,
+  possibleHolders,
+  primaryDownIn,
+  standbyLines,
+  standbysIn,
+  whereaboutsIn,
+} from "./whereabouts.ts"
 import { shownReason } from "./words.ts"
 
 /** Exit statuses of `quorumbeat status`. */
@@ -189,8 +196,7 @@ function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
       problemOf({
         code: "ticket-lost",
         ticket,
-        // Two silent sites may be a majority, without the witness.
-        isCertain: holder === undefined && status.sites.filter(({ state }) => state === "silent").length < 2,
+        isCertain: holder === undefined && possibleHolders(status, ticket).length === 0,
         remedy: status.sites.some(({ state }) => state === "silent")
           ? withForceAdvice(status, adviceWhileSilent(status, ticket))
           : adviceAmongReachable(

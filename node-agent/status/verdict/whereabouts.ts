@@ -28,6 +28,20 @@ export function lostTickets({ node, rights, services, sites, witness }: NodeStat
   )
 }
 
+/** The other sites at which nodes that this one cannot reach may hold a lost ticket. */
+export function possibleHolders(status: NodeStatus, ticket: string | undefined): readonly string[] {
+  const { node, peers, sites, witness } = status
+  const lost = lostTickets(status).find((each) => each.ticket === ticket)
+  // With two sites, the other one would need the witness's vote. Only the node that posts sees that vote,
+  // and it tells the other members if the ticket is vacant.
+  const knowsVote = witness.state === "ok" && (witness.reporter === node.name || lost?.vacant === true)
+  if (lost === undefined || (sites.length === 2 && knowsVote)) return []
+  const unreachable = peers.filter(({ state }) => state !== "alive").map(({ site }) => site)
+  return sites
+    .filter(({ name, state }) => state === "silent" || (state === "alive" && unreachable.includes(name)))
+    .map(({ name }) => name)
+}
+
 /** The service is considered running while its primary restarts, or is down in maintenance (SPEC RS31). */
 export function primaryDownIn({
   replicas,

@@ -16,7 +16,7 @@ import type { NodeStatus, ServiceEntry } from "../../report/status.ts"
 import { roundTrip } from "../site-loss.ts"
 import type { Verdict } from "../verdict.ts"
 import { explainsOutage } from "../verdict.ts"
-import { idleAtHolder } from "../whereabouts.ts"
+import { idleAtHolder, possibleHolders } from "../whereabouts.ts"
 import { deferredWords, isStopDeferred, shownReason } from "../words.ts"
 import { answerFor, forecastOf, standbyAnswers } from "./losses.ts"
 import { atMost } from "./words.ts"
@@ -88,7 +88,7 @@ function isStoppedByHand({ reason_code: code, maintenance, owner, expected }: Se
 }
 
 function placeOf(
-  { state, owner, replicas = [], at_holder, expected, reason_code, reason_nodes = [] }: ServiceEntry,
+  { state, owner, ticket, replicas = [], at_holder, expected, reason_code, reason_nodes = [] }: ServiceEntry,
   { runs, site }: Whereabouts,
   { status, verdict }: { readonly status: NodeStatus; readonly verdict: Verdict },
 ): Pick<ServiceRow, "state" | "owner" | "site"> {
@@ -108,8 +108,9 @@ function placeOf(
     case "unknown":
       return { state: "unknown", owner, site: owner && own }
     case "nowhere": {
-      // Nodes without quorum cannot tell what the others do.
-      if (verdict.kind === "no-rights") return { state: "unknown", owner, site: owner && own }
+      // Nodes without quorum, and sites that are cut off, cannot tell what the others do.
+      if (verdict.kind === "no-rights" || possibleHolders(status, ticket).length > 0)
+        return { state: "unknown", owner, site: owner && own }
       if (at_holder !== undefined) return { state: "down", owner: undefined, site: at_holder.site }
       if (reason_code === "no-ticket") return { state: "down", owner: undefined }
       return { state: state === "stopped" || state === "running" ? "down" : state, owner, site: own }
