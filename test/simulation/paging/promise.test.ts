@@ -6,6 +6,7 @@ import { type Plain, service } from "../../support/config-builder.ts"
 import { configOf, type LayoutName, selfLease } from "../../support/layouts.ts"
 import { type WitnessedOptions, WitnessedWorld } from "../../support/witnessed-world.ts"
 import { nodeTable } from "../faults/topology.ts"
+import { describePage } from "./receiver.ts"
 
 function started(layout: LayoutName, options: WitnessedOptions = {}, more: Plain = {}): WitnessedWorld {
   const config = configOf(layout, { profile: "relaxed", timings: calmVotes, ...more })
@@ -171,6 +172,22 @@ test.each(["north", "south"])("[A23] the witness pages that %s has lost its upli
   cluster.world.heal()
   // North runs the service, so it is also the site that can no longer fail over to south.
   expectOnePage(cluster, "site-degraded site north")
+})
+
+test.each([25, 130])("[A23] a lost uplink is paged although all agents restart after %i s", (seconds) => {
+  const cluster = started("3x1", { pagesDirectly: false })
+  const { world, receiver } = cluster
+  world.cut("west", "@witness")
+  cluster.run(seconds)
+  world.kill(1, 2, 3)
+  for (const id of [1, 2, 3]) world.start(id)
+  cluster.run(240)
+  expect([...receiver.open.values()].map(describePage)).toEqual([
+    expect.stringContaining("site-degraded site west"),
+  ])
+  world.heal()
+  cluster.finish()
+  expect(cluster.violations).toEqual([])
 })
 
 test.each(["reachable", "away"])(

@@ -75,7 +75,7 @@ function withLostUplink(list: ProblemList, { reports = {} }: Watch): ProblemList
     since_ms: newest.at,
     lasting: true,
   }
-  return { ...list, report: { ...report, open: [problem, ...report.open] } }
+  return { ...list, confirmedAt: newest.at, report: { ...report, open: [problem, ...report.open] } }
 }
 
 /** The part of a list whose change is worth a write. */

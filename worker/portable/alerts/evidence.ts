@@ -36,7 +36,7 @@ export interface ListedProblem {
   /** Otherwise it only keeps an incident open. */
   readonly isLasting: boolean
   readonly remedy: string | undefined
-  /** The list that names it, and when that last arrived. */
+  /** The list that names it, and when that last arrived or was confirmed. */
   readonly source: string
   readonly at: WallTime
 }

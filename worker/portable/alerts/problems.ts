@@ -24,6 +24,8 @@ export interface ProblemList {
   /** When the report last arrived, and when its problems last changed. */
   readonly at: WallTime
   readonly changedAt: WallTime
+  /** For a site that cannot post: when another site last confirmed its problem (SPEC A23.7). */
+  readonly confirmedAt?: WallTime
 }
 
 /** Adds the lists to the `other` evidence, which prevails where it has an answer. */
@@ -68,7 +70,8 @@ function openIn(
     const event = eventOf(problem, list, places)
     const { lasting: isLasting = false, fix: remedy } = problem
     if (open.get(symptomIn(event))?.isLasting) return
-    open.set(symptomIn(event), { event, isLasting, remedy, source: sourceOf(list), at: list.at })
+    const at = list.confirmedAt ?? list.at
+    open.set(symptomIn(event), { event, isLasting, remedy, source: sourceOf(list), at })
   }
   const hasIncident = (problem: ReportedProblem, list: ProblemList): boolean => {
     const effect = knownEntry(problem.kind ?? "")?.effect
