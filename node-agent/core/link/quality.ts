@@ -76,7 +76,12 @@ function isLossBeyond(
   return lost > (wasGood ? usual + 2 * Math.sqrt(usual) + inFlightMax : usual)
 }
 
-export const inFlightMax = 3
+const inFlightMax = 3
+
+/** The loss that is kept across a change of ring. A few frames may only have changed places with a probe. */
+export function withoutReordering(lost: number): number {
+  return lost <= inFlightMax ? 0 : lost
+}
 
 /** Number of round trips that are kept. With fewer than `samplesMin`, the values are shown but not rated. */
 const samplesMax = 16
@@ -124,7 +129,7 @@ export function compareCounts(
   // Losses around a change of ring are not counted. But frames that the last probe overtook were not lost.
   if (compared.isFromFormerRing) {
     const late = due > 0 ? Math.max(received - compared.received - due, 0) : 0
-    return { compared: now, expected: link.expected, lost: Math.max(link.lost - late, 0) }
+    return { compared: now, expected: link.expected, lost: withoutReordering(link.lost - late) }
   }
   // A later count overtook this one and already contained all that it says.
   if (due <= 0) return { compared, expected: link.expected, lost: link.lost }

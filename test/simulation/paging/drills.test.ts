@@ -12,6 +12,8 @@ test.each([
   [1798787561, "frames that a probe had overtaken just before a new ring counted as lost permanently"],
   [1798801314, "a failure count degrades the forecast only after its replica is in sync again"],
   [1798801473, "the witness's return ended an outage whose events and direct pages were lost"],
+  [1798884753, "the witness never reopened the incident of a lost uplink that restarts had ended"],
+  [1798885048, "frames that had overtaken a link's first probe counted as lost, and kept the link suspect"],
 ])("[A23] seed %i: %s", (seed) => {
   const { violations, notifications } = runDrill({ seed })
   expect(violations).toEqual([])
