@@ -6,7 +6,7 @@ import { overviewOf } from "../../../node-agent/status/verdict/overview/overview
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { calmConfigOf, calmVotes } from "../../support/calm.ts"
-import type { LayoutName } from "../../support/layouts.ts"
+import { configOf, type LayoutName } from "../../support/layouts.ts"
 import { isLongRun } from "../../support/long-run.ts"
 import { replicated } from "../replicas/chaos.ts"
 import { answerAt } from "../world/status.ts"
@@ -59,6 +59,17 @@ test.each(cuts)(
     }
   },
 )
+
+test("an answer of the witness from before the cut says nothing about the silent site", () => {
+  // With the usual timings, the ticket is lost before the next post has failed.
+  const world = started("2x1", () => configOf("2x1"))
+  for (const other of ["north", "@witness"]) world.cut("south", other)
+  for (let looks = 0; looks < 40; looks++) {
+    world.run(250)
+    expect(world.active("ledger")).toEqual([1])
+    expect(saidBy(world, 2).page).not.toBe("ledger is down.")
+  }
+})
 
 test("a site without a ticket still reports an outage, and names the site that it cannot hear", () => {
   const world = started("2x1")
