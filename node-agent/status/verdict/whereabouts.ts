@@ -33,7 +33,8 @@ export function possibleHolders(status: NodeStatus, ticket: string | undefined):
   const { node, peers, sites, witness } = status
   const lost = lostTickets(status).find((each) => each.ticket === ticket)
   // With two sites, the other one would need the witness's vote. Only the node that posts sees that vote,
-  // and it tells the other members if the ticket is vacant. A reply from before the silence cannot show the vote.
+  // and it tells the other members if the ticket is vacant. A reply from before the silence cannot show
+  // the vote.
   const isReplyOld = sites.some(
     ({ state, heard_ms: heard }) =>
       state === "silent" && heard !== undefined && (witness.last_reply_ms ?? 0) > heard,
