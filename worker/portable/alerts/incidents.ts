@@ -19,7 +19,7 @@
 
 import { type CatalogueEntry, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { clearMs, removal } from "../../../protocol/events/entry.ts"
-import { earliest, millis, type WallTime, wallTime } from "../../../protocol/units.ts"
+import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
 import { briefHold, isOutage, lastsAt } from "./brief.ts"
 import { beginningOf } from "./course.ts"
 import { type ConditionState, type Evidence, isBefore, noEvidence, originOf } from "./evidence.ts"
@@ -36,7 +36,7 @@ import {
   symptomOf,
 } from "./incident.ts"
 import { newEvent } from "./new-event.ts"
-import { newIncident, subjectOf } from "./new-incident.ts"
+import { newIncident, placeOf, severityOf, subjectOf } from "./new-incident.ts"
 import type { Closure } from "./notification.ts"
 
 /** A cluster of 64 nodes with every link down has fewer incidents. Critical ones have twice the room. */
@@ -190,9 +190,9 @@ function begin(
       forMs > 0 ? { ...fresh, dueAt: wallTime(now + forMs) } : opened({ ...fresh, dueAt: lasts }, now)
     return new Map(incidents).set(symptom, incident)
   }
-  const { detail, site = "", peer = "", node = "" } = event
-  // A one-off event may recur at another place, where other incidents explain it.
-  const labels = lasts === undefined ? known.labels : { ...known.labels, site, peer, node }
+  const { detail } = event
+  // It may recur at another place, where other routes, silences and explanations apply.
+  const labels = { ...known.labels, ...placeOf(event) }
   if (known.phase === "pending" || known.phase === "open") {
     // The witness sees only that a node is missing. The node's neighbours know why.
     if (known.plannedUntil !== undefined && reported === undefined) return incidents
@@ -202,7 +202,7 @@ function begin(
       ? new Map(incidents).set(symptom, {
           ...known,
           detail,
-          labels,
+          labels: lasts === undefined ? known.labels : labels,
           reported,
           plannedUntil: planned,
           eventAt: lasts === undefined ? known.eventAt : event.at,
@@ -218,10 +218,12 @@ function begin(
   const hasLasted = known.awaitsReport && !wasResolved
   const isUncounted = hasLasted || isSameSpell || wasNormal || known.plannedUntil !== undefined
   const beginnings = withBeginning(isUncounted ? known.beginnings.slice(0, -1) : known.beginnings, now)
+  const severity = wasResolved ? severityOf(entry, event, rule) : known.severity
   const again = {
     ...known,
     detail,
-    labels,
+    severity,
+    labels: { ...labels, severity },
     reported,
     plannedUntil,
     beganAt: known.phase === "resolved" ? beginningOf(event, now) : known.beganAt,
@@ -266,8 +268,8 @@ function beginCondition(
 ): Incidents {
   const { kind, at } = signal.event
   const rule = rules[kind] ?? {}
-  const isReconnecting = evidence.isEachEventNew && kind === "witness-unreachable" && now - at >= lateMs
-  const forMs = rule.forMs ?? (isReconnecting ? reconnectedWithinMs : undefined)
+  const isLate = evidence.isEachEventNew && now - at >= lateMs
+  const forMs = rule.forMs ?? (isLate ? reconnectedWithinMs.get(kind) : undefined)
   const after = begin(before, entry, signal, { ...rule, forMs }, now)
   const symptom = symptomOf(signal.event.kind, subjectOf(entry, signal))
   const was = before.get(symptom)
@@ -292,8 +294,13 @@ function beginCondition(
 
 /** A report that is this late has waited for the witness. */
 const lateMs = 5_000
-/** When the witness is back, the members of a site find that out one by one, within this time (SPEC W17). */
-const reconnectedWithinMs = millis(35_000)
+/** How long a late report waits, because the repair that let it through may also end its condition. */
+const reconnectedWithinMs: ReadonlyMap<string, number> = new Map([
+  // When the witness is back, the members of a site find that out one by one (SPEC W17).
+  ["witness-unreachable", 35_000],
+  // A site that returns from isolation may reach the witness before it hears the other sites.
+  ["wan-cut", 5_000],
+])
 /** Longer than any sensible `group_wait`. */
 const missedOutageMs = 300_000
 

@@ -23,7 +23,7 @@ export function newIncident(
 ): Incident {
   const { event, cluster } = signal
   const subject = subjectOf(entry, signal)
-  const severity = rule.severity ?? worse(entry.severity, event.severity)
+  const severity = severityOf(entry, event, rule)
   return {
     id: incidentId(cluster, event.kind, subject, event.cause ?? event.id),
     kind: event.kind,
@@ -31,15 +31,7 @@ export function newIncident(
     subject,
     title: titleOf(entry, signal),
     detail: event.detail,
-    labels: {
-      cluster,
-      kind: event.kind,
-      severity,
-      subject,
-      site: event.site ?? "",
-      peer: event.peer ?? "",
-      node: event.node ?? "",
-    },
+    labels: { cluster, kind: event.kind, severity, subject, ...placeOf(event) },
     phase: "pending",
     acknowledged: undefined,
     since: now,
@@ -55,6 +47,12 @@ export function newIncident(
   }
 }
 
+/** The labels that say where an event happened. */
+export function placeOf(event: PlacedEvent): Record<"site" | "peer" | "node", string> {
+  const { site = "", peer = "", node = "" } = event
+  return { site, peer, node }
+}
+
 /** The key of the incident that an event opens. */
 export function symptomIn(event: PlacedEvent): string {
   return symptomOf(event.kind, conditionOf(event, event.at).subject)
@@ -62,9 +60,9 @@ export function symptomIn(event: PlacedEvent): string {
 
 /** The condition that an event reports, without the cost of an incident's id. */
 export function conditionOf(event: PlacedEvent, since: WallTime): Condition {
-  const { kind, severity, site = "", peer = "", node = "" } = event
+  const { kind, severity } = event
   const subject = subjectOf(entryOfKind(kind, severity), { event, cluster: "" })
-  const labels = { cluster: "", kind, severity, subject, site, peer, node }
+  const labels = { cluster: "", kind, severity, subject, ...placeOf(event) }
   return { kind, subject, labels, beginnings: [since] }
 }
 
@@ -88,6 +86,7 @@ function titleOf(entry: CatalogueEntry, signal: Signal): string {
 const severities: readonly Severity[] = ["info", "warning", "critical"]
 
 /** An event may raise the severity that the catalogue has for its kind, but not lower it. */
-function worse(a: Severity, b: Severity): Severity {
-  return severities.indexOf(a) >= severities.indexOf(b) ? a : b
+export function severityOf(entry: CatalogueEntry, event: PlacedEvent, rule: KindRule): Severity {
+  const isRaised = severities.indexOf(event.severity) > severities.indexOf(entry.severity)
+  return rule.severity ?? (isRaised ? event.severity : entry.severity)
 }

@@ -44,6 +44,7 @@ import { failingKind, failingReceivers, targetsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
 import { isPast } from "./same-outage.ts"
 import { joined, noLongerBehind, separated, withFreeLead } from "./succession.ts"
+import { outOfSilence } from "./suppression.ts"
 
 export interface AlertState {
   readonly incidents: Incidents
@@ -80,6 +81,7 @@ export function advance(
     }, before)
   let incidents = expireIncidents(correct(state.incidents, signals), now)
   for (const signal of signals) {
+    incidents = outOfSilence(incidents, signal.event, circumstances.silences, now)
     incidents = withWan(takeSignal(incidents, signal, judgement, now), signal)
   }
   for (const event of missingEvents(incidents, evidence))

@@ -10,7 +10,8 @@
 import { catalogue, entryOfKind, knownEntry, knownKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import { type Incident, isMomentary } from "./incident.ts"
+import { type Incident, type Incidents, isMomentary, type PlacedEvent } from "./incident.ts"
+import { placeOf, symptomIn } from "./new-incident.ts"
 import { type Labels, type Matcher, matchesAll } from "./rules/matchers.ts"
 import type { AlertRules, NamedTime, Route } from "./rules/rules.ts"
 import { isoTime } from "./text.ts"
@@ -41,6 +42,22 @@ export function suppression(
   return (
     bySilence(incident.labels, silences, now) ?? byIncident(incident, others, rules) ?? byPlan(incident, now)
   )
+}
+
+/** Moves a silenced incident to another site that reports it too, if no silence applies there. */
+export function outOfSilence(
+  incidents: Incidents,
+  event: PlacedEvent,
+  silences: readonly Silence[],
+  now: WallTime,
+): Incidents {
+  const symptom = symptomIn(event)
+  const known = incidents.get(symptom)
+  if (known?.phase !== "open" && known?.phase !== "pending") return incidents
+  if (event.site === undefined || event.site === known.labels.site) return incidents
+  const labels = { ...known.labels, ...placeOf(event) }
+  const escapes = bySilence(known.labels, silences, now) && !bySilence(labels, silences, now)
+  return escapes ? new Map(incidents).set(symptom, { ...known, labels }) : incidents
 }
 
 function byPlan({ plannedUntil }: Incident, now: WallTime): Suppression | undefined {

@@ -1,0 +1,109 @@
+/** Incidents that two sites report. */
+import { describe, expect, it } from "vitest"
+import { wallTime } from "../../../../protocol/units.ts"
+import { noEvidence } from "../../../../worker/portable/alerts/evidence.ts"
+import type { Silence } from "../../../../worker/portable/alerts/suppression.ts"
+import { circumstances, Router, receiverToml, signal } from "./alert-builder.ts"
+
+const pager = receiverToml("pager")
+const workAtNorth: Silence = {
+  id: "s1",
+  kind: "maintenance",
+  match: [{ label: "site", operator: "=", value: "north" }],
+  author: "operator",
+  reason: "new switches",
+  startsAt: wallTime(0),
+  endsAt: wallTime(100_000_000),
+}
+
+/** The pages about the service, as `receiver site`. */
+function pages({ sent }: Router): readonly string[] {
+  return sent
+    .filter(({ action, incidents }) => action === "trigger" && incidents[0].subject === "service pump")
+    .map(({ receiver, incidents }) => `${receiver} ${incidents[0].site}`)
+}
+
+describe.each(["service-down", "service-failed", "service-lapsed", "service-blocked"])("[A6] %s", (kind) => {
+  const at = (site: string) => signal(kind, "pump", { site })
+
+  function endedAtNorth(router: Router, secondsAgo: number): Router {
+    router.take(at("north")).wait(60)
+    router.take(signal("service-started", "pump", { site: "south" })).wait(secondsAgo)
+    return router
+  }
+
+  it.each([1, 600])("takes the route of the site at which it recurs after %i s", (seconds) => {
+    const routes = ["north", "south"].map(
+      (site) => `[[route]]\nmatch = ['site="${site}"']\nreceivers = ["${site}"]\n${receiverToml(site)}`,
+    )
+    const router = endedAtNorth(new Router(circumstances(routes.join(""))), seconds)
+    router.take(at("south")).wait(60)
+    expect(pages(router)).toEqual(["north north", "south south"])
+  })
+
+  it.each([1, 600])("is not held back by a silence for the site at which it ended %i s ago", (seconds) => {
+    const router = endedAtNorth(new Router(circumstances(pager, [workAtNorth])), seconds)
+    router.take(at("south")).wait(60)
+    expect(pages(router)).toEqual(["pager south"])
+  })
+
+  it("is not explained by the loss of the site at which it happened before", () => {
+    const router = endedAtNorth(new Router(), 600)
+    router.take(signal("site-silent", "north", { site: "north" })).wait(600)
+    router.take(at("south")).wait(60)
+    expect(pages(router)).toEqual(["pager north", "pager south"])
+  })
+
+  it.each([
+    ["north", "south"],
+    ["south", "north"],
+  ])("is paged if %s and then %s report it, and only north is silenced", (first, second) => {
+    const router = new Router(circumstances(pager, [workAtNorth]))
+    router.take(at(first)).wait(2)
+    router.take(at(second)).wait(60)
+    expect(pages(router)).toEqual(["pager south"])
+  })
+})
+
+it("[A6] a resolved incident recurs with the severity that the rules give it now", () => {
+  const down = () => signal("node-down", "a1", { site: "north", node: "a1" })
+  const route = `[[route]]\nmatch = ['severity="critical"']\nreceivers = ["pager"]\n${pager}`
+  const router = new Router(circumstances(`[kind.node-down]\nseverity = "info"\n${route}`))
+  expect(router.take(down()).wait(60)).toEqual([])
+  router.take(signal("node-up", "a1")).wait(600)
+  router.circumstances = circumstances(route)
+  expect(router.take(down()).wait(60)).toEqual(["pager trigger: node a1 is down (2 times)"])
+})
+
+describe("[A10] a partition", () => {
+  const page = "pager trigger: sites north and south reach the witness but not each other"
+
+  /** South reports the loss of north at once. North's report arrives `seconds` later. */
+  function reportedAfter(seconds: number): Router {
+    const evidence = { ...noEvidence, isEachEventNew: true as const }
+    const router = new Router({ ...circumstances(`group_wait = "1s"\n${pager}`), evidence })
+    const at = router.now
+    const lost = (site: string, peer: string) => {
+      const { event, cluster } = signal("site-unreachable", peer, { site, peer })
+      return { event: { ...event, at }, cluster }
+    }
+    router.take(lost("south", "north")).wait(seconds)
+    return router.take(lost("north", "south"))
+  }
+
+  it("is not inferred from the old report of a site that returns from isolation", () => {
+    const router = reportedAfter(20)
+    router.wait(3)
+    router.take(signal("site-reachable", "south", { site: "north", peer: "south" }))
+    router.take(signal("site-reachable", "north", { site: "south", peer: "north" })).wait(600)
+    expect(router.sent).toEqual([])
+  })
+
+  it("is paged if only the uplink of that site has returned", () => {
+    expect(reportedAfter(20).wait(60)).toEqual([page])
+  })
+
+  it("is paged without a further wait if both reports are new", () => {
+    expect(reportedAfter(1).wait(1)).toEqual([page])
+  })
+})
