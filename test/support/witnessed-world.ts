@@ -118,7 +118,7 @@ export class WitnessedWorld {
   }
 
   get violations(): readonly string[] {
-    return [...this.world.violations, ...this.oracle.violations, ...(this.#senders?.violations ?? [])]
+    return [this.world, this.oracle, this.witness, this.#senders].flatMap((each) => each?.violations ?? [])
   }
 
   run(seconds: number, each: () => void = () => undefined): void {

@@ -1,10 +1,12 @@
 /** The promise of pages from state in chosen cases. `drill.ts` draws others for each seed. */
 import { expect, test } from "vitest"
+import { createRandom } from "../../../node-agent/core/step/random.ts"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmVotes } from "../../support/calm.ts"
 import { type Plain, service } from "../../support/config-builder.ts"
 import { configOf, type LayoutName, selfLease } from "../../support/layouts.ts"
 import { type WitnessedOptions, WitnessedWorld } from "../../support/witnessed-world.ts"
+import { picker } from "../faults/disks.ts"
 import { nodeTable } from "../faults/topology.ts"
 import { describePage } from "./receiver.ts"
 
@@ -213,3 +215,27 @@ test("[A23] a node that loses its peer and the witness at once pages within a mi
   cluster.run(60)
   expect(cluster.told).toContain("trigger: voice-lost site north")
 })
+
+test.each([1, 2, 3, 4])(
+  "[A6] seed %i: a service that fails again after the loss of its site is paged",
+  (seed) => {
+    const pick = picker(createRandom(Math.imul(seed, 0x9e3779b1)))
+    const cluster = started(pick(["2x1", "3x1"] as const), { seed, pagesDirectly: false })
+    const { world, receiver } = cluster
+    const crash = () => {
+      const owner = pick(world.active("ledger"))
+      world.die(owner, "ledger")
+      cluster.run(pick([90, 200]))
+      return world.host(owner)
+    }
+    const first = crash()
+    world.powerOff(first.id)
+    cluster.run(pick([150, 250]))
+    const second = crash()
+    const sites = receiver.received
+      .flatMap(({ action, incidents }) => (action === "trigger" ? incidents : []))
+      .flatMap(({ kind, site }) => (kind === "service-failed" ? [site] : []))
+    expect(sites).toEqual([first.site, second.site])
+    expect(cluster.violations).toEqual([])
+  },
+)

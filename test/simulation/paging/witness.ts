@@ -10,7 +10,8 @@ import { encodeSummary, parseSummary, type Summary } from "../../../protocol/wit
 import { expire, type Receipt, receive, type WitnessRecord } from "../../../worker/cluster/record.ts"
 import { evidenceOf } from "../../../worker/cluster/watch/evidence.ts"
 import { isOutdatedBy } from "../../../worker/portable/alerts/evidence.ts"
-import type { PlacedEvent } from "../../../worker/portable/alerts/incident.ts"
+import type { Incidents, PlacedEvent, Signal } from "../../../worker/portable/alerts/incident.ts"
+import { symptomIn } from "../../../worker/portable/alerts/new-incident.ts"
 import type { Notification } from "../../../worker/portable/alerts/notification.ts"
 import { afterNodes } from "../../../worker/portable/alerts/outbox/after-nodes.ts"
 import { type Attempt, begin, post, settle } from "../../../worker/portable/alerts/outbox/outbox.ts"
@@ -32,6 +33,7 @@ export class PagingWitness {
   configuration: WitnessConfiguration
   /** What counts against the quota. A write is a stored record or a run of the router. */
   readonly usage = { posts: 0, writes: 0 }
+  readonly violations: string[] = []
   #record: WitnessRecord
   #outbox = emptyOutbox
   readonly #events = new Map<string, PlacedEvent>()
@@ -105,8 +107,20 @@ export class PagingWitness {
     if (signals.length === 0 && !isDue && !isContradicted(this.alerts, evidence)) return
     const context = { cluster, rules: alertFile.rules, silences: [], publicUrl: undefined, evidence }
     const { state, notifications } = advance(this.alerts, signals, context, now)
+    this.violations.push(...misplaced(this.alerts.incidents, state.incidents, signals))
     this.alerts = state
     this.usage.writes += 1
     for (const notification of notifications) this.#changeOutbox(post(this.#outbox, notification, now), now)
   }
+}
+
+/** Routes and silences match the site, so an incident that recurs must name a site that has reported it. */
+function misplaced(before: Incidents, after: Incidents, signals: readonly Signal[]): readonly string[] {
+  return [...Map.groupBy(signals, ({ event }) => symptomIn(event))].flatMap(([symptom, own]) => {
+    const [was, is] = [before.get(symptom), after.get(symptom)]
+    if (was === undefined || is?.phase !== "open" || was.phase === "open" || was.phase === "pending")
+      return []
+    const isReported = own.some(({ event }) => (event.site ?? "") === is.labels.site)
+    return isReported ? [] : [`A6 ${symptom} has recurred elsewhere, but still names site ${is.labels.site}`]
+  })
 }
