@@ -216,7 +216,13 @@ function begin(
   const wasNormal =
     entry.isOftenBrief && wasResolved && (known.beginnings.at(-1) ?? 0) + forMs > (known.resolvedAt ?? now)
   const hasLasted = known.awaitsReport && !wasResolved
-  const isUncounted = hasLasted || isSameSpell || wasNormal || known.plannedUntil !== undefined
+  // A partition that never opened was only inferred from a late report.
+  const wasMistaken =
+    event.kind === "wan-cut" &&
+    wasResolved &&
+    (known.beginnings.at(-1) ?? 0) > (known.openedAt ?? 0) &&
+    known.endedAt === known.resolvedAt
+  const isUncounted = hasLasted || wasMistaken || isSameSpell || wasNormal || known.plannedUntil !== undefined
   const beginnings = withBeginning(isUncounted ? known.beginnings.slice(0, -1) : known.beginnings, now)
   const severity = wasResolved ? severityOf(entry, event, rule) : known.severity
   const again = {
@@ -229,7 +235,7 @@ function begin(
     beganAt: known.phase === "resolved" ? beginningOf(event, now) : known.beganAt,
     eventAt: event.at,
     beginnings,
-    count: hasLasted ? known.count : known.count + 1,
+    count: hasLasted || wasMistaken ? known.count : known.count + 1,
     awaitsReport: undefined,
     resolvedAt: undefined,
     isMissed: undefined,

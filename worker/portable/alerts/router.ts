@@ -5,6 +5,7 @@
  */
 
 import { earliest, type WallTime } from "../../../protocol/units.ts"
+import { fromUnsilencedEnd, handedOver, withSiteOf } from "./between-sites.ts"
 import { afterPages, nextLasting, withBriefOutages, withEarlierPages } from "./brief.ts"
 import { type Evidence, noEvidence } from "./evidence.ts"
 import {
@@ -40,11 +41,10 @@ import { missingEvents, withListings } from "./listed.ts"
 import { newEvent } from "./new-event.ts"
 import { symptomIn } from "./new-incident.ts"
 import type { Notification } from "./notification.ts"
-import { failingKind, failingReceivers, targetsOf } from "./rules/routes.ts"
+import { failingKind, failingReceivers, isSameStep, targetsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
 import { isPast } from "./same-outage.ts"
 import { joined, noLongerBehind, separated, withFreeLead } from "./succession.ts"
-import { outOfSilence } from "./suppression.ts"
 
 export interface AlertState {
   readonly incidents: Incidents
@@ -69,7 +69,9 @@ export function advance(
   const judgement = { rules: kindRules(rules), evidence }
   const withWan = (incidents: Incidents, signal: Signal): Incidents => {
     const derived = wanSignal(incidents, signal)
-    return derived === undefined ? incidents : takeSignal(incidents, derived, judgement, now)
+    if (derived === undefined) return incidents
+    const event = fromUnsilencedEnd(derived.event, circumstances, now)
+    return takeSignal(incidents, { ...derived, event }, judgement, now)
   }
   const correct = (before: Incidents, coming: readonly Signal[] = []): Incidents =>
     contradicted(before, evidence).reduce((incidents, [symptom, incident, standing]) => {
@@ -81,14 +83,20 @@ export function advance(
     }, before)
   let incidents = expireIncidents(correct(state.incidents, signals), now)
   for (const signal of signals) {
-    incidents = outOfSilence(incidents, signal.event, circumstances.silences, now)
+    incidents = withSiteOf(signal.event, incidents, circumstances, now)
     incidents = withWan(takeSignal(incidents, signal, judgement, now), signal)
   }
   for (const event of missingEvents(incidents, evidence))
     incidents = withWan(takeSignal(incidents, { event, cluster }, judgement, now), { event, cluster })
   incidents = withListings(correct(incidents), judgement)
   incidents = withBriefOutages(incidents, [...state.groups.values()], judgement.rules, now)
-  return settleWithRelapses(state, incidents, { circumstances, judgement }, now)
+  const moved = handedOver(state, incidents, circumstances, now)
+  return settleWithRelapses(
+    { ...state, groups: moved.groups },
+    moved.incidents,
+    { circumstances, judgement },
+    now,
+  )
 }
 
 /** An incident that has returned after a recovery is first resolved at its receivers, and then sent again. */
@@ -337,10 +345,6 @@ function withRemarks(incidents: Incidents, remarks: readonly Remark[], now: Wall
       return [symptom, annotated]
     }),
   )
-}
-
-function isSameStep(a: Group, b: Pick<Group, "receiver" | "escalation">): boolean {
-  return a.receiver === b.receiver && a.escalation === b.escalation
 }
 
 function sameGroup(a: Group, b: Group): boolean {

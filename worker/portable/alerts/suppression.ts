@@ -10,8 +10,7 @@
 import { catalogue, entryOfKind, knownEntry, knownKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import { type Incident, type Incidents, isMomentary, type PlacedEvent } from "./incident.ts"
-import { placeOf, symptomIn } from "./new-incident.ts"
+import { type Incident, isMomentary } from "./incident.ts"
 import { type Labels, type Matcher, matchesAll } from "./rules/matchers.ts"
 import type { AlertRules, NamedTime, Route } from "./rules/rules.ts"
 import { isoTime } from "./text.ts"
@@ -44,22 +43,6 @@ export function suppression(
   )
 }
 
-/** Moves a silenced incident to another site that reports it too, if no silence applies there. */
-export function outOfSilence(
-  incidents: Incidents,
-  event: PlacedEvent,
-  silences: readonly Silence[],
-  now: WallTime,
-): Incidents {
-  const symptom = symptomIn(event)
-  const known = incidents.get(symptom)
-  if (known?.phase !== "open" && known?.phase !== "pending") return incidents
-  if (event.site === undefined || event.site === known.labels.site) return incidents
-  const labels = { ...known.labels, ...placeOf(event) }
-  const escapes = bySilence(known.labels, silences, now) && !bySilence(labels, silences, now)
-  return escapes ? new Map(incidents).set(symptom, { ...known, labels }) : incidents
-}
-
 function byPlan({ plannedUntil }: Incident, now: WallTime): Suppression | undefined {
   if (plannedUntil === undefined || plannedUntil <= now) return undefined
   return { reason: `planned: sent only if it lasts until ${isoTime(plannedUntil)}`, until: plannedUntil }
@@ -82,7 +65,11 @@ export function mutedByTime(
 /** Maximum extra delay of a notification that waited for its time range. */
 const recheckMs = 300_000
 
-function bySilence(labels: Labels, silences: readonly Silence[], now: WallTime): Suppression | undefined {
+export function bySilence(
+  labels: Labels,
+  silences: readonly Silence[],
+  now: WallTime,
+): Suppression | undefined {
   const silence = silences.find(
     ({ match, startsAt, endsAt }) => startsAt <= now && now < endsAt && matchesAll(match, labels),
   )

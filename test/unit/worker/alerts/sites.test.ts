@@ -2,10 +2,15 @@
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
 import { noEvidence } from "../../../../worker/portable/alerts/evidence.ts"
+import { acknowledged } from "../../../../worker/portable/alerts/incidents.ts"
+import { withIncident } from "../../../../worker/portable/alerts/router.ts"
 import type { Silence } from "../../../../worker/portable/alerts/suppression.ts"
 import { circumstances, Router, receiverToml, signal } from "./alert-builder.ts"
 
 const pager = receiverToml("pager")
+const routes = ["north", "south"]
+  .map((site) => `[[route]]\nmatch = ['site="${site}"']\nreceivers = ["${site}"]\n${receiverToml(site)}`)
+  .join("")
 const workAtNorth: Silence = {
   id: "s1",
   kind: "maintenance",
@@ -33,10 +38,7 @@ describe.each(["service-down", "service-failed", "service-lapsed", "service-bloc
   }
 
   it.each([1, 600])("takes the route of the site at which it recurs after %i s", (seconds) => {
-    const routes = ["north", "south"].map(
-      (site) => `[[route]]\nmatch = ['site="${site}"']\nreceivers = ["${site}"]\n${receiverToml(site)}`,
-    )
-    const router = endedAtNorth(new Router(circumstances(routes.join(""))), seconds)
+    const router = endedAtNorth(new Router(circumstances(routes)), seconds)
     router.take(at("south")).wait(60)
     expect(pages(router)).toEqual(["north north", "south south"])
   })
@@ -45,6 +47,51 @@ describe.each(["service-down", "service-failed", "service-lapsed", "service-bloc
     const router = endedAtNorth(new Router(circumstances(pager, [workAtNorth])), seconds)
     router.take(at("south")).wait(60)
     expect(pages(router)).toEqual(["pager south"])
+  })
+
+  function acknowledgedAtNorth(toml: string): Router {
+    const router = new Router(circumstances(toml))
+    router.take(at("north")).wait(60)
+    const { state, now } = router
+    const { id } = router.incident(kind)
+    return router.apply(
+      withIncident(state, (each) => acknowledged(each, "operator", now), id, router.circumstances, now),
+    )
+  }
+
+  it("pages the second site's team although the first has acknowledged it, and is resolved for both", () => {
+    const router = acknowledgedAtNorth(routes)
+    router.take(signal("site-silent", "north", { site: "north" }), at("south")).wait(60)
+    expect(pages(router)).toEqual(["north north", "south south"])
+    const last = router.take(signal("service-started", "pump", { site: "south" })).wait(600)
+    expect(last.map((text) => text.split(":")[0]).toSorted()).toEqual(["north resolve", "south resolve"])
+  })
+
+  it("stays acknowledged if one team serves both sites", () => {
+    const router = acknowledgedAtNorth(pager)
+    router.take(at("south")).wait(20_000)
+    expect(pages(router)).toEqual(["pager north"])
+  })
+
+  it("does not wake the team of a silenced site for a failure at the other one", () => {
+    const router = new Router(circumstances(routes, [workAtNorth]))
+    router.take(at("north")).wait(25)
+    router.take(at("south")).wait(60)
+    expect(pages(router)).toEqual(["south south"])
+  })
+
+  it("is not moved by an older report that arrives late", () => {
+    const router = new Router(circumstances(routes))
+    const { event, cluster } = at("south")
+    router.take({ cluster, event: { ...event, at: router.now } }).wait(2)
+    router.take(at("north")).wait(60)
+    expect(pages(router)).toEqual(["south south"])
+  })
+
+  it("is paged even if it keeps changing sites within group_wait", () => {
+    const router = new Router(circumstances(routes))
+    for (let round = 0; round < 10; round += 1) router.take(at(round % 2 ? "south" : "north")).wait(3)
+    expect(pages(router)).not.toEqual([])
   })
 
   it("is not explained by the loss of the site at which it happened before", () => {
@@ -78,10 +125,13 @@ it("[A6] a resolved incident recurs with the severity that the rules give it now
 describe("[A10] a partition", () => {
   const page = "pager trigger: sites north and south reach the witness but not each other"
 
-  /** South reports the loss of north at once. North's report arrives `seconds` later. */
-  function reportedAfter(seconds: number): Router {
+  function witness(silences: readonly Silence[] = []): Router {
     const evidence = { ...noEvidence, isEachEventNew: true as const }
-    const router = new Router({ ...circumstances(`group_wait = "1s"\n${pager}`), evidence })
+    return new Router({ ...circumstances(`group_wait = "1s"\n${pager}`, silences), evidence })
+  }
+
+  /** South reports the loss of north at once. North's report arrives `seconds` later. */
+  function reportedAfter(seconds: number, router = witness()): Router {
     const at = router.now
     const lost = (site: string, peer: string) => {
       const { event, cluster } = signal("site-unreachable", peer, { site, peer })
@@ -97,6 +147,21 @@ describe("[A10] a partition", () => {
     router.take(signal("site-reachable", "south", { site: "north", peer: "south" }))
     router.take(signal("site-reachable", "north", { site: "south", peer: "north" })).wait(600)
     expect(router.sent).toEqual([])
+    expect(reportedAfter(1, router).wait(60)).toEqual([page])
+    expect(router.incident("wan-cut").beginnings).toHaveLength(1)
+  })
+
+  it.each([
+    [{ site: "north" }, ["south"]],
+    [{ site: "south" }, ["north"]],
+    [{ site: "north|south" }, []],
+    [{ kind: "wan-cut", site: "north" }, []],
+    [{ site: "north", peer: "south" }, []],
+  ])("with a silence for %j is paged for the sites %j", (labels, sites) => {
+    const match = Object.entries(labels).map(([label, value]) => ({ label, operator: "=~", value }))
+    const router = reportedAfter(1, witness([{ ...workAtNorth, match } as Silence]))
+    router.wait(120)
+    expect(router.sent.map(({ incidents }) => incidents[0].site)).toEqual(sites)
   })
 
   it("is paged if only the uplink of that site has returned", () => {

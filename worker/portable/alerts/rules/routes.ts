@@ -18,6 +18,10 @@ export interface Target {
   readonly from: WallTime
 }
 
+export function isSameStep(a: Target, b: Target): boolean {
+  return a.receiver === b.receiver && a.escalation === b.escalation
+}
+
 export type Routed =
   | { readonly kind: "targets"; readonly targets: readonly Target[] }
   | { readonly kind: "no-receiver"; readonly reason: string }

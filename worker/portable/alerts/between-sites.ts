@@ -1,0 +1,85 @@
+/**
+ * Incidents that more than one site reports (SPEC A6.10). Pure. An incident has only one `site` label, which
+ * decides about its route, its silences and what explains it.
+ */
+
+import { entryOfKind } from "../../../protocol/events/catalogue.ts"
+import type { WallTime } from "../../../protocol/units.ts"
+import type { Group, RoutingContext } from "./groups.ts"
+import { type Incidents, isMomentary, noted, type PlacedEvent } from "./incident.ts"
+import { conditionOf, placeOf, symptomIn } from "./new-incident.ts"
+import { failingReceivers, isSameStep, targetsOf } from "./rules/routes.ts"
+import { bySilence } from "./suppression.ts"
+
+/** A lasting incident follows its service to the site of `event`. Any other moves only out of a silence. */
+export function withSiteOf(
+  event: PlacedEvent,
+  incidents: Incidents,
+  { silences }: RoutingContext,
+  now: WallTime,
+): Incidents {
+  const symptom = symptomIn(event)
+  const known = incidents.get(symptom)
+  if (known?.phase !== "open" && known?.phase !== "pending") return incidents
+  if (event.site === undefined || event.site === known.labels.site) return incidents
+  const labels = { ...known.labels, ...placeOf(event) }
+  if (bySilence(labels, silences, now)) return incidents
+  const follows =
+    entryOfKind(event.kind, event.severity).noun === "service" && event.at >= (known.eventAt ?? 0)
+  if (!follows && !bySilence(known.labels, silences, now)) return incidents
+  return new Map(incidents).set(symptom, { ...known, labels })
+}
+
+/** A partition concerns both its ends. If the first site is silenced as a whole, the second one is paged. */
+export function fromUnsilencedEnd(
+  event: PlacedEvent,
+  { cluster, silences }: RoutingContext,
+  now: WallTime,
+): PlacedEvent {
+  const ofSite = { ...conditionOf(event, now).labels, cluster, kind: "", subject: "", peer: "" }
+  return bySilence(ofSite, silences, now) ? { ...event, site: event.peer, peer: event.site } : event
+}
+
+interface Routing {
+  readonly incidents: Incidents
+  readonly groups: ReadonlyMap<string, Group>
+}
+
+/**
+ * Hands the incidents that have changed their site over to its receivers. The first site's acknowledgement
+ * does not count for these. What a silence or that acknowledgement has held back is not sent afterwards.
+ */
+export function handedOver(
+  before: Routing,
+  after: Incidents,
+  { rules, silences }: RoutingContext,
+  now: WallTime,
+): Routing {
+  let { groups } = before
+  let incidents = after
+  for (const [symptom, is] of after) {
+    const was = before.incidents.get(symptom) ?? is
+    if (was.labels.site === is.labels.site || is.phase !== "open" || isMomentary(is)) continue
+    const routed = targetsOf(is, rules, failingReceivers(after.values()), now)
+    const targets = routed.kind === "targets" ? routed.targets : []
+    const own = [...groups.values()].filter(({ members }) => is.id in members)
+    if (is.acknowledged && targets.some((target) => !own.some((group) => isSameStep(group, target)))) {
+      const unacknowledged = { ...is, acknowledged: undefined, openedAt: now }
+      const text = `no longer acknowledged: site ${is.labels.site} has other receivers`
+      incidents = new Map(incidents).set(symptom, noted(unacknowledged, text, now))
+    }
+    if (!was.acknowledged && !bySilence(was.labels, silences, now)) continue
+    for (const group of own) {
+      if (group.toldAt === undefined && !targets.some((target) => isSameStep(group, target)))
+        groups = withoutMember(groups, group, is.id)
+    }
+  }
+  return { incidents, groups }
+}
+
+function withoutMember(groups: Routing["groups"], group: Group, id: string): Routing["groups"] {
+  const { [id]: _, ...members } = group.members
+  const next = new Map(groups).set(group.key, { ...group, members })
+  if (Object.keys(members).length === 0) next.delete(group.key)
+  return next
+}
