@@ -6,9 +6,9 @@
 import { entryOfKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { Group, RoutingContext } from "./groups.ts"
-import { type Incidents, isMomentary, noted, type PlacedEvent } from "./incident.ts"
+import { type Incident, type Incidents, isMomentary, noted, type PlacedEvent } from "./incident.ts"
 import { conditionOf, placeOf, symptomIn } from "./new-incident.ts"
-import { failingReceivers, isSameStep, targetsOf } from "./rules/routes.ts"
+import { failingReceivers, isSameStep, type Target, targetsOf } from "./rules/routes.ts"
 import { bySilence } from "./suppression.ts"
 
 /** A lasting incident follows its service to the site of `event`. Any other moves only out of a silence. */
@@ -48,33 +48,43 @@ interface Routing {
 /**
  * Hands the incidents that have changed their site over to its receivers. The first site's acknowledgement
  * does not count for these. What a silence or that acknowledgement has held back is not sent afterwards.
+ * `returned` has the symptoms that these receivers know as acknowledged. Only a relapse pages them again.
  */
 export function handedOver(
   before: Routing,
   after: Incidents,
   { rules, silences }: RoutingContext,
   now: WallTime,
-): Routing {
+): Routing & { readonly returned: readonly string[] } {
   let { groups } = before
   let incidents = after
+  const returned: string[] = []
+  const route = (incident: Incident): readonly Target[] => {
+    const routed = targetsOf(incident, rules, failingReceivers(after.values()), now)
+    return routed.kind === "targets" ? routed.targets : []
+  }
   for (const [symptom, is] of after) {
     const was = before.incidents.get(symptom) ?? is
     if (was.labels.site === is.labels.site || is.phase !== "open" || isMomentary(is)) continue
-    const routed = targetsOf(is, rules, failingReceivers(after.values()), now)
-    const targets = routed.kind === "targets" ? routed.targets : []
+    const targets = route(is)
+    const added = targets.filter((target) => !isAmong(route(was), target))
     const own = [...groups.values()].filter(({ members }) => is.id in members)
-    if (is.acknowledged && targets.some((target) => !own.some((group) => isSameStep(group, target)))) {
-      const unacknowledged = { ...is, acknowledged: undefined, openedAt: now }
-      const text = `no longer acknowledged: site ${is.labels.site} has other receivers`
-      incidents = new Map(incidents).set(symptom, noted(unacknowledged, text, now))
+    if (added.some((target) => is.acknowledged || !isAmong(own, target))) {
+      const reopened = { ...is, acknowledged: undefined, openedAt: now }
+      const text = `opened again: site ${is.labels.site} has other receivers`
+      incidents = new Map(incidents).set(symptom, noted(reopened, text, now))
     }
+    if (is.acknowledged && own.some((group) => group.toldAt !== undefined && isAmong(added, group)))
+      returned.push(symptom)
     if (!was.acknowledged && !bySilence(was.labels, silences, now)) continue
-    for (const group of own) {
-      if (group.toldAt === undefined && !targets.some((target) => isSameStep(group, target)))
-        groups = withoutMember(groups, group, is.id)
-    }
+    for (const group of own.filter((each) => each.toldAt === undefined && !isAmong(targets, each)))
+      groups = withoutMember(groups, group, is.id)
   }
-  return { incidents, groups }
+  return { incidents, groups, returned }
+}
+
+function isAmong(targets: readonly Target[], target: Target): boolean {
+  return targets.some((each) => isSameStep(each, target))
 }
 
 function withoutMember(groups: Routing["groups"], group: Group, id: string): Routing["groups"] {

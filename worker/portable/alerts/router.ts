@@ -91,18 +91,13 @@ export function advance(
   incidents = withListings(correct(incidents), judgement)
   incidents = withBriefOutages(incidents, [...state.groups.values()], judgement.rules, now)
   const moved = handedOver(state, incidents, circumstances, now)
-  return settleWithRelapses(
-    { ...state, groups: moved.groups },
-    moved.incidents,
-    { circumstances, judgement },
-    now,
-  )
+  return settleWithRelapses({ ...state, groups: moved.groups }, moved, { circumstances, judgement }, now)
 }
 
 /** An incident that has returned after a recovery is first resolved at its receivers, and then sent again. */
 function settleWithRelapses(
   { incidents: before, groups }: AlertState,
-  incidents: Incidents,
+  { incidents, returned }: { readonly incidents: Incidents; readonly returned: readonly string[] },
   {
     circumstances,
     judgement,
@@ -110,7 +105,9 @@ function settleWithRelapses(
   now: WallTime,
 ): Advanced {
   const ended = [...before].flatMap(([symptom, was]) =>
-    isRelapse(was, incidents.get(symptom) ?? was, now) ? [[symptom, recovered(was, now)] as const] : [],
+    returned.includes(symptom) || isRelapse(was, incidents.get(symptom) ?? was, now)
+      ? [[symptom, recovered(was, now)] as const]
+      : [],
   )
   if (ended.length === 0) return settle({ incidents, groups }, before, circumstances, now)
   const between = new Map([...before, ...ended])

@@ -52,6 +52,10 @@ describe.each(["service-down", "service-failed", "service-lapsed", "service-bloc
   function acknowledgedAtNorth(toml: string): Router {
     const router = new Router(circumstances(toml))
     router.take(at("north")).wait(60)
+    return acknowledge(router)
+  }
+
+  function acknowledge(router: Router): Router {
     const { state, now } = router
     const { id } = router.incident(kind)
     return router.apply(
@@ -65,6 +69,27 @@ describe.each(["service-down", "service-failed", "service-lapsed", "service-bloc
     expect(pages(router)).toEqual(["north north", "south south"])
     const last = router.take(signal("service-started", "pump", { site: "south" })).wait(600)
     expect(last.map((text) => text.split(":")[0]).toSorted()).toEqual(["north resolve", "south resolve"])
+  })
+
+  it("pages the first team again if it returns after the second team's acknowledgement", () => {
+    const router = acknowledgedAtNorth(routes)
+    router.take(at("south")).wait(60)
+    acknowledge(router).take(at("north")).wait(60)
+    const atNorth = router.sent.filter(({ receiver }) => receiver === "north").map(({ action }) => action)
+    // A pager rings for an acknowledged key only after its resolution.
+    expect(atNorth.slice(-2)).toEqual(["resolve", "trigger"])
+    expect(pages(router)).toEqual(["north north", "south south", "north north"])
+  })
+
+  it("escalates at the second site only after that team has had its time", () => {
+    const steps = '[[escalation]]\nname = "boss"\n[[escalation.step]]\nafter = "5m"\nreceivers = ["boss"]\n'
+    const toml = routes.replace('receivers = ["south"]', '$&\nescalation = "boss"')
+    const router = new Router(circumstances(toml + steps + receiverToml("boss")))
+    router.take(at("north")).wait(600)
+    router.take(at("south")).wait(290)
+    expect(pages(router)).toEqual(["north north", "south south"])
+    router.wait(20)
+    expect(pages(router).at(-1)).toBe("boss south")
   })
 
   it("stays acknowledged if one team serves both sites", () => {
