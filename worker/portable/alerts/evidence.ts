@@ -27,6 +27,7 @@ export interface Condition {
   readonly reported?: Origin | undefined
   readonly listedBy?: string | undefined
   readonly phase?: string
+  readonly endedAt?: WallTime | undefined
 }
 
 /** A problem that some status shows (`problems.ts`). */

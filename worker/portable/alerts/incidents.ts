@@ -212,7 +212,7 @@ function begin(
   }
   const wasResolved = known.phase === "resolved"
   // The returns of a brief incident are one spell, and do not make it flap. Nor does planned work.
-  const isSameSpell = known.isBrief && !wasResolved
+  const isSameSpell = !wasResolved && (known.isBrief || hasMovedWhileDown(known, event, now))
   const wasNormal =
     entry.isOftenBrief && wasResolved && (known.beginnings.at(-1) ?? 0) + forMs > (known.resolvedAt ?? now)
   const hasLasted = known.awaitsReport && !wasResolved
@@ -262,6 +262,11 @@ function begin(
     openedAt: wasResolved ? now : (known.openedAt ?? now),
   }
   return new Map(incidents).set(symptom, noted(open, text, now))
+}
+
+/** While its ticket moves, no site reports a service as down for a moment. */
+function hasMovedWhileDown({ kind, labels, endedAt }: Incident, event: PlacedEvent, now: WallTime): boolean {
+  return kind === "service-down" && placeOf(event).site !== labels.site && now - (endedAt ?? 0) < lateMs
 }
 
 /** Opens an incident, and resolves it at once if its condition has already ended (a late report). */

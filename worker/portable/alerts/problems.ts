@@ -39,6 +39,7 @@ export function withProblems(other: Evidence, lists: readonly ProblemList[], pla
     const found = other.standing(condition)
     if (found !== "unknown" && found !== "restarted") return found
     const listed = open.get(`${condition.kind} ${condition.subject}`)
+    if (other.isEachEventNew && isStillDown(condition, listed)) return "lasts"
     // Unrelated problems share this incident, so a new one must not complete the wait of an earlier one.
     const isWaiting = condition.kind === "site-degraded" && condition.phase === "pending"
     if (listed !== undefined) return isWaiting && !listed.isLasting ? "ended" : "unknown"
@@ -53,6 +54,11 @@ export function withProblems(other: Evidence, lists: readonly ProblemList[], pla
     return condition.listedBy === undefined ? found : "unknown"
   }
   return { ...other, standing, problems: { open, outages, impact: newest?.report.impact || undefined } }
+}
+
+/** When a ticket moves, the old site stops listing its down service before the new site begins to. */
+function isStillDown({ kind, phase, endedAt }: Condition, listed: ListedProblem | undefined): boolean {
+  return kind === "service-down" && phase === "clearing" && (listed?.at ?? 0) > (endedAt ?? Infinity)
 }
 
 export function sourceOf({ site, node }: Pick<ProblemList, "site" | "node">): string {

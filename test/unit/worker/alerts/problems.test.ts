@@ -44,6 +44,35 @@ describe("[A23] incidents agree with the list of problems", () => {
     },
   )
 
+  it.each(["before", "after"])(
+    "a down service stays one outage if its new site's event comes %s the old site's list",
+    (order) => {
+      const router = new Router()
+      const listAt = (where: string | undefined, lasting: boolean): Router => {
+        const lists = ["north", "south"].map((name) => {
+          const open = name === where ? [problem("service-down", "web", { lasting })] : []
+          const report = { open, complete: true, outages: [], impact: "" }
+          return { site: siteId(name), report, at: router.now, changedAt: router.now }
+        })
+        const evidence = withProblems({ ...noEvidence, isEachEventNew: true }, lists, places)
+        router.circumstances = { ...router.circumstances, evidence }
+        return router.take()
+      }
+      listAt("north", true).wait(60)
+      for (const to of ["south", "north"]) {
+        const event = signal("service-down", "web", { site: to })
+        if (order === "before") router.take(event)
+        listAt(undefined, false).wait(1)
+        if (order === "after") router.take(event)
+        listAt(to, false).wait(40)
+        listAt(to, true).wait(20)
+      }
+      expect(sent(router)).toEqual(["trigger service-down"])
+      listAt(undefined, false).wait(31)
+      expect(sent(router)).toEqual(["trigger service-down", "resolve service-down"])
+    },
+  )
+
   it("a restart of the reporter neither resolves nor repeats a page", () => {
     const router = new Router()
     list(router, [unable]).wait(60)
