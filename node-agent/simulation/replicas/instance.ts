@@ -27,6 +27,8 @@ export class Instance {
   isOpening = false
   /** As primary: its activation. */
   epoch = "0"
+  /** The last activation whose first write has reached all awaited nodes. */
+  openEpoch: string | undefined
   /** The primary acknowledges nothing that these nodes have not confirmed. */
   waitsFor: readonly NodeId[] = []
   /** Too few replicas are in sync, so it acknowledges nothing at all. */

@@ -227,6 +227,7 @@ export class WorldReplicas {
       else if (instance.isWith(lengthOf(first))) {
         // The first write holds no data of a client, and a detached node lacks it (SPEC RS40).
         this.#around.hooks?.opened(host, service, instance.isHeld ? first?.before : first)
+        instance.openEpoch = instance.epoch
         answer()
       } else this.#byControl(host, look, period)
     }
@@ -240,9 +241,9 @@ export class WorldReplicas {
     const replicas = [...instance.confirmed].flatMap(([node, { length, at }]) =>
       now - at > connectedFor ? [] : [{ node, offset: length }],
     )
-    const { data, isOpening } = instance
+    const { data, isOpening, openEpoch } = instance
     const mark = data && !isOpening && { markable: data.length, identity: data.identity }
-    this.#tell(host, service, { kind: "progress", offset: lengthOf(data), replicas, ...mark })
+    this.#tell(host, service, { kind: "progress", offset: lengthOf(data), replicas, openEpoch, ...mark })
     this.#byControl(host, () => this.#report(host, service, instance, life), progressEvery)
   }
 

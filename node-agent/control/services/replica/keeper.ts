@@ -101,6 +101,7 @@ export class ReplicaKeeper {
     this.#notes = new InstanceNotes(noted, (notes) => this.#report({ kind: "notes", notes }))
     this.#reporter = new InstanceReporter(replica, this.#interval, {
       role: () => this.#role,
+      isOpen: () => this.#isOpen,
       hasPrimary: () => this.#followed?.primary !== undefined,
       nodes: context.nodes,
       verified: (position) => this.jobs.verified(position),

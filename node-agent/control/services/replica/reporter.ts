@@ -16,6 +16,7 @@ const positionRetry = 1_000
 interface Keeper extends Pick<DriverContext, "nodes">, Pick<InstanceJobs, "verified"> {
   role(): "stopped" | "replica" | "primary" | "ended"
   hasPrimary(): boolean
+  isOpen(): boolean
   report(reported: InstanceReport): void
 }
 
@@ -72,7 +73,8 @@ export class InstanceReporter {
           const node = this.#keeper.nodes().find((each) => each.name === name)?.id
           return node === undefined ? [] : [{ node, ...reached }]
         })
-        this.#keeper.report({ kind: "progress", ...reported, replicas: known })
+        const openEpoch = this.#keeper.isOpen() ? epoch : undefined
+        this.#keeper.report({ kind: "progress", ...reported, replicas: known, openEpoch })
       }
       await this.details()
       await sleep(this.#replica.progressInterval ?? progressInterval)

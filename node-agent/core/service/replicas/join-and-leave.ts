@@ -35,7 +35,7 @@ import { awaitedIn } from "../../replicated/in-sync.ts"
 import type { ReplicaReport } from "../../replicated/messages.ts"
 import type { Assignment } from "../../replicated/state.ts"
 import { ringVersion } from "../../ring/token.ts"
-import { belowMark, type InSyncSet } from "../../step/replica.ts"
+import { belowMark, commitWaits, type InSyncSet } from "../../step/replica.ts"
 import { isDeparting, isPresentElsewhere, orderedMove, siteOf } from "../../ticket/in-sync-sites.ts"
 import { isStoredAt, mayNameVoters } from "../../ticket/set-reports.ts"
 import {
@@ -140,7 +140,8 @@ export function whileRunning(
   // From its first write on, the new primary's epoch is in the data of all in-sync nodes (SPEC RS9). A
   // detached node receives nothing, so the floor must not rise while there is one. The new floor is used
   // below only if the set is in effect.
-  const raisesFloor = isOpen && detached.length === 0
+  const isDeadlocked = needsFloor && primary.blocksStart === true && hasToWrite(node, running, now)
+  const raisesFloor = (isOpen || isDeadlocked) && detached.length === 0
   const floor = raisesFloor ? reported.position : set.floor
   // Another membership ordered the set, and it may never have been delivered to the primary. A primary acts
   // only on delivered sets, so this one is ordered again (SPEC RS6).
@@ -189,9 +190,23 @@ function hasStarted({ service, view, assignment }: RunningService): boolean {
   return view.phases.get(assignment.owner)?.get(service.name)?.phase === "running"
 }
 
-/** The set's predecessor, while its successor is still starting (SPEC RS41). */
+/**
+ * Whether a resource may be waiting for a commit in order to start. That commit waits for a replica, so the
+ * replica's rewind or copy cannot wait for the start (SPEC RS43). A predecessor gets its time first, because
+ * a new floor ends the way back.
+ */
+function hasToWrite(node: ServiceState, running: RunningService, now: Instant): boolean {
+  const { predecessor } = running.set
+  const primary = running.assignment.owner
+  return predecessor === undefined
+    ? hasNote(node, running.service, primary, commitWaits)
+    : isInTheWay(node, running, { predecessor, primary }, now)
+}
+
+/** The set's predecessor, until its successor has started or has raised the floor (SPEC RS41, RS43). */
 export function awaitedPredecessor(running: RunningService): NodeId | undefined {
-  return hasStarted(running) ? undefined : running.set.predecessor
+  const { set, assignment } = running
+  return hasStarted(running) || set.floor.epoch === assignment.epoch ? undefined : set.predecessor
 }
 
 /**

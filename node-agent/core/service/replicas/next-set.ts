@@ -139,7 +139,8 @@ function nextSetsOfServices(node: ServiceState, now: Instant): readonly InSyncSe
     // `service remove` reduces the set in the same way as an accepted loss, and marks it as final. A final
     // set counts as lapsed, and only records which node goes on outside the cluster (SPEC RS34).
     const isFinal = assignment === undefined ? record.lossAccepted?.isFinal : undefined
-    const predecessor = assignment && set && awaitedPredecessor({ ...situation, assignment, set })
+    const predecessor =
+      assignment && set && awaitedPredecessor({ ...situation, assignment, set: { ...set, floor } })
     // The primary's epoch is recorded because the next assignment needs it to keep this primary in the set.
     const waiting = {
       ...(detached.length > 0 && { detached }),

@@ -9,7 +9,7 @@
  * acknowledges nothing until the predecessor has caught up or left the set. Other kinds wait for it.
  *
  * The predecessor is the primary that wrote the epoch of the set's `floor`. The floor rises only once a
- * successor is running, and from then on no set names a predecessor.
+ * successor is running or cannot start otherwise (SPEC RS43), and from then on no set names a predecessor.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"

@@ -51,6 +51,8 @@ export interface Instance {
   readonly finding?: InstanceNote | undefined
   /** As primary: the position at which it was promoted. */
   readonly fork?: Position | undefined
+  /** As primary: the epoch in which it has opened (SPEC RS9). */
+  readonly openEpoch?: string | undefined
   /** As primary: the replicas that writes have to wait for. */
   readonly waits: Waits | undefined
   /** As primary: the number of the latest set in effect, and a position that all its nodes have reached. */
@@ -200,6 +202,7 @@ export const idle: Instance = {
   inspection: undefined,
   finding: undefined,
   fork: undefined,
+  openEpoch: undefined,
   waits: undefined,
   proven: undefined,
   offset: 0,

@@ -523,3 +523,20 @@ test("[RS41] a waiting commit is reported, until a later resource has failed to 
   await keeper.awaitSuccessor(signal)
   expect(topics()).toEqual([])
 })
+
+test("[RS43] the progress of a primary says that it is open only once its promotion has ended", async () => {
+  const promotion = Promise.withResolvers<void>()
+  const { keeper, told } = keeperOf({
+    promote: () => promotion.promise,
+    progress: async () => ({ offset: 9, replicas: [] }),
+  })
+  onTestFinished(() => keeper.end())
+  const progress = () => told.findLast((each) => each.kind === "progress")
+  keeper.follow(waitFor("0.1.1", 2))
+  const start = keeper.primary.start(right, signal)
+  await eventually(() => progress() !== undefined)
+  expect(progress()?.openEpoch).toBeUndefined()
+  promotion.resolve()
+  await start
+  await eventually(() => progress()?.openEpoch === right.epoch)
+})

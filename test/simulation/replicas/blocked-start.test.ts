@@ -1,0 +1,94 @@
+/** An application has to write in order to start, and that write waits for a diverged replica (SPEC RS43). */
+import { describe, expect, test } from "vitest"
+import { nodeId } from "../../../protocol/units.ts"
+import type { Plain } from "../../support/config-builder.ts"
+import { configOf, type LayoutName } from "../../support/layouts.ts"
+import { statusAt } from "../world/status.ts"
+import type { World } from "../world/world.ts"
+import { ledger, moveTicket } from "./setup.ts"
+import {
+  beforeSwitchover,
+  isPromoted,
+  moveService,
+  serves,
+  slowRestart,
+  withPooler,
+} from "./switchover-schedules.ts"
+
+const clusters: readonly (readonly [string, LayoutName, Plain])[] = [
+  ["a pair", "1x2", {}],
+  ["three nodes that all confirm writes", "1x3", { synchronous: 2 }],
+  ["two sites", "2x1", { other_sites: "in-sync" }],
+]
+
+/** Node 2 is promoted, and node 1 has writes that no replica received. */
+function afterDivergence(layout: LayoutName, keys: Plain, endPrimary: (world: World) => void): World {
+  const world = beforeSwitchover(configOf(layout, withPooler(undefined, { alone: "wait", ...keys })))
+  world.services.resources.laterStarts.set(`2:${ledger}`, [{ takes: 5, fails: false, writes: true }])
+  endPrimary(world)
+  expect(world.runUntil(() => isPromoted(world, 2), 90_000)).toBe(true)
+  world.replicas.cuts.clear()
+  return world
+}
+
+function cutReplication(world: World): void {
+  world.replicas.cuts.add("1>2").add("1>3")
+  world.run(40)
+}
+
+function crash(world: World): void {
+  cutReplication(world)
+  world.powerOff(1)
+}
+
+const storedSet = (world: World) => world.host(2).node?.ordered.inSync?.[0]
+
+describe.each(clusters)("[RS43] with %s", (_, layout, keys) => {
+  const switchOver = (world: World): void => {
+    // Otherwise node 1 reports the furthest position in time, and is promoted again (SPEC RS7).
+    slowRestart(world, 4_000)
+    if (layout === "2x1") moveTicket(world, 1, "south")
+    else moveService(world, 2)
+    // An earlier cut would hold the move up (SPEC RS14).
+    world.runUntil(() => world.host(1).node?.replicas.get(ledger)?.preparation === "ordered", 5_000)
+    world.run(50)
+    cutReplication(world)
+  }
+
+  test("the service starts after a failover, once the old primary is back", () => {
+    const world = afterDivergence(layout, keys, crash)
+    world.start(1)
+    expect(serves(world, 2, 15_000)).toBe(true)
+    expect(world.violations).toEqual([])
+  })
+
+  test("the service starts after a switchover that left writes behind", () => {
+    const world = afterDivergence(layout, keys, switchOver)
+    expect(serves(world, 2, 15_000)).toBe(true)
+    expect(world.violations).toEqual([])
+  })
+
+  test("the way back ends before the rewind begins, and the status says that writes wait", () => {
+    const world = afterDivergence(layout, keys, switchOver)
+    const old = world.replicas.instance(nodeId(1), ledger)
+    expect(storedSet(world)?.predecessor).toBe(1)
+    expect(world.runUntil(() => old.rejoinStep !== undefined, 15_000)).toBe(true)
+    expect(storedSet(world)?.predecessor).toBeUndefined()
+    expect(statusAt(world, 2).services[0]?.writes_wait_for).toBe(1)
+  })
+})
+
+test("[RS43] a commit that waits on a primary that has not opened lets no data be replaced", () => {
+  const world = afterDivergence("1x2", {}, (each) => {
+    each.replicas.unopened.add(`2:${ledger}`)
+    crash(each)
+  })
+  const floor = storedSet(world)?.floor
+  const old = world.replicas.instance(nodeId(1), ledger)
+  world.replicas.commit(world.host(2), ledger, () => undefined)
+  world.start(1)
+  expect(world.runUntil(() => old.rejoinStep !== undefined, 10_000)).toBe(false)
+  expect(storedSet(world)?.floor).toEqual(floor)
+  world.replicas.unopened.clear()
+  expect(serves(world, 2, 10_000)).toBe(true)
+})
