@@ -6,7 +6,7 @@
 import { entryOfKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { Group, RoutingContext } from "./groups.ts"
-import { type Incident, type Incidents, isMomentary, noted, type PlacedEvent } from "./incident.ts"
+import { type Incident, type Incidents, isMomentary, noted, type PlacedEvent, symptomOf } from "./incident.ts"
 import { conditionOf, placeOf, symptomIn } from "./new-incident.ts"
 import { failingReceivers, isSameStep, type Target, targetsOf } from "./rules/routes.ts"
 import { bySilence } from "./suppression.ts"
@@ -20,14 +20,45 @@ export function withSiteOf(
 ): Incidents {
   const symptom = symptomIn(event)
   const known = incidents.get(symptom)
-  if (known?.phase !== "open" && known?.phase !== "pending") return incidents
+  if (!isActive(known)) return incidents
   if (event.site === undefined || event.site === known.labels.site) return incidents
   const labels = { ...known.labels, ...placeOf(event) }
   if (bySilence(labels, silences, now)) return incidents
-  const follows =
-    entryOfKind(event.kind, event.severity).noun === "service" && event.at >= (known.eventAt ?? 0)
+  const follows = isAboutService(event) && event.at >= (known.eventAt ?? 0)
   if (!follows && !bySilence(known.labels, silences, now)) return incidents
   return new Map(incidents).set(symptom, { ...known, labels })
+}
+
+/**
+ * Moves a service's incident to the site that lists its problem, once the incident's own site does not. The
+ * event that would have moved it may be lost, or may look outdated because that site's clock is behind.
+ */
+export function withListedSites(
+  incidents: Incidents,
+  { silences, evidence }: RoutingContext,
+  now: WallTime,
+): Incidents {
+  let next = incidents
+  for (const [symptom, { event, isLasting, source, sites }] of evidence?.problems?.open ?? []) {
+    const known = incidents.get(symptom)
+    if (!isActive(known) || !isLasting || !isAboutService(event) || sites.includes(known.labels.site))
+      continue
+    const isSiteLost = isActive(incidents.get(symptomOf("site-silent", `site ${known.labels.site}`)))
+    // An event is faster than a list, so a list that has not changed must not take the incident back.
+    if (known.listedBy === source && !isSiteLost) continue
+    const labels = { ...known.labels, ...placeOf(event) }
+    if (bySilence(labels, silences, now)) continue
+    next = new Map(next).set(symptom, { ...known, labels, detail: event.detail })
+  }
+  return next
+}
+
+function isActive(incident: Incident | undefined): incident is Incident {
+  return incident?.phase === "open" || incident?.phase === "pending"
+}
+
+function isAboutService({ kind, severity }: PlacedEvent): boolean {
+  return entryOfKind(kind, severity).noun === "service"
 }
 
 /** A partition concerns both its ends. If the first site is silenced as a whole, the second one is paged. */

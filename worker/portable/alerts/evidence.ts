@@ -40,6 +40,8 @@ export interface ListedProblem {
   /** The list that names it, and when that last arrived or was confirmed. */
   readonly source: string
   readonly at: WallTime
+  /** All sites that list it. */
+  readonly sites: readonly string[]
 }
 
 export interface Evidence {

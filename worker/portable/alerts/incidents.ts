@@ -145,7 +145,7 @@ export function isRelapse(was: Incident, is: Incident, now: WallTime): boolean {
 
 /** The first half of a relapse. Only a resolution ends an acknowledgement that was given at a pager. */
 export function recovered(incident: Incident, now: WallTime): Incident {
-  return resolved(incident, "it had recovered before it returned", now, "returned")
+  return resolved(incident, "it had recovered or moved before it returned", now, "returned")
 }
 
 /** The second half: `was` is the recovered incident, and `is` has the news about the condition. */

@@ -75,9 +75,10 @@ function openIn(
   const add = (problem: ReportedProblem, list: ProblemList): void => {
     const event = eventOf(problem, list, places)
     const { lasting: isLasting = false, fix: remedy } = problem
-    if (open.get(symptomIn(event))?.isLasting) return
+    const known = open.get(symptomIn(event))
     const at = list.confirmedAt ?? list.at
-    open.set(symptomIn(event), { event, isLasting, remedy, source: sourceOf(list), at })
+    const listed = known?.isLasting ? known : { event, isLasting, remedy, source: sourceOf(list), at }
+    open.set(symptomIn(event), { ...listed, sites: [...(known?.sites ?? []), list.site] })
   }
   const hasIncident = (problem: ReportedProblem, list: ProblemList): boolean => {
     const effect = knownEntry(problem.kind ?? "")?.effect

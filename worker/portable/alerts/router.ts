@@ -5,7 +5,7 @@
  */
 
 import { earliest, type WallTime } from "../../../protocol/units.ts"
-import { fromUnsilencedEnd, handedOver, withSiteOf } from "./between-sites.ts"
+import { fromUnsilencedEnd, handedOver, withListedSites, withSiteOf } from "./between-sites.ts"
 import { afterPages, nextLasting, withBriefOutages, withEarlierPages } from "./brief.ts"
 import { type Evidence, noEvidence } from "./evidence.ts"
 import {
@@ -88,7 +88,7 @@ export function advance(
   }
   for (const event of missingEvents(incidents, evidence))
     incidents = withWan(takeSignal(incidents, { event, cluster }, judgement, now), { event, cluster })
-  incidents = withListings(correct(incidents), judgement)
+  incidents = withListings(withListedSites(correct(incidents), circumstances, now), judgement)
   incidents = withBriefOutages(incidents, [...state.groups.values()], judgement.rules, now)
   const moved = handedOver(state, incidents, circumstances, now)
   return settleWithRelapses({ ...state, groups: moved.groups }, moved, { circumstances, judgement }, now)

@@ -55,7 +55,7 @@ const closures: Readonly<Record<Exclude<Closure, "rerouted">, string>> = {
   manual: "closed by an operator, repair not confirmed",
   removed: "closed after a removal from the configuration",
   expired: "closed because it was not reported again",
-  returned: "closed because it had recovered; it is back, and pages again if it lasts",
+  returned: "closed because it had recovered or moved; it is back, and pages again if it lasts",
 }
 
 /** The advice for these still applies afterwards. Other advice, such as to power a node off, does harm. */

@@ -1,8 +1,9 @@
 /** Incidents that two sites report. */
 import { describe, expect, it } from "vitest"
-import { wallTime } from "../../../../protocol/units.ts"
+import { siteId, wallTime } from "../../../../protocol/units.ts"
 import { noEvidence } from "../../../../worker/portable/alerts/evidence.ts"
 import { acknowledged } from "../../../../worker/portable/alerts/incidents.ts"
+import { withProblems } from "../../../../worker/portable/alerts/problems.ts"
 import { withIncident } from "../../../../worker/portable/alerts/router.ts"
 import type { Silence } from "../../../../worker/portable/alerts/suppression.ts"
 import { circumstances, Router, receiverToml, signal } from "./alert-builder.ts"
@@ -111,6 +112,49 @@ describe.each(["service-down", "service-failed", "service-lapsed", "service-bloc
     router.take({ cluster, event: { ...event, at: router.now } }).wait(2)
     router.take(at("north")).wait(60)
     expect(pages(router)).toEqual(["south south"])
+  })
+
+  /** The sites in `listing` report the problem. The status of any other site is unknown. */
+  function listedAt(router: Router, ...listing: string[]): Router {
+    const lists = [...new Set([...listing, "north", "south"])].map((site) => {
+      const problem = { kind, subject: "pump", text: `seen at ${site}`, since_ms: 0, lasting: true }
+      const open = listing.includes(site) ? [problem] : []
+      const report = { open, complete: false, outages: [], impact: "" }
+      return { site: siteId(site), report, at: router.now, changedAt: router.now }
+    })
+    const evidence = withProblems(noEvidence, lists, { nodes: [] })
+    router.circumstances = { ...router.circumstances, evidence }
+    router.take().wait(60)
+    return router
+  }
+
+  it.each(["is lost", "has the time of a slow clock"])(
+    "follows the list of a site whose event %s",
+    (fate) => {
+      const router = new Router(circumstances(routes))
+      const { event, cluster } = at("north")
+      listedAt(router.take({ cluster, event: { ...event, at: router.now } }), "north")
+      if (fate !== "is lost") router.take(at("south"))
+      expect(pages(listedAt(router, "south"))).toEqual(["north north", "south south"])
+      expect(router.incident(kind).detail).toBe("seen at south")
+    },
+  )
+
+  it("stays with its site while both list it, and moves when that site is lost", () => {
+    const router = listedAt(new Router(circumstances(routes)).take(at("north")), "south", "north")
+    expect(pages(router)).toEqual(["north north"])
+    router.take(signal("site-silent", "north", { site: "north" }))
+    expect(pages(listedAt(router, "south"))).toEqual(["north north", "south south"])
+  })
+
+  it("is not taken back by the unchanged list of its first site", () => {
+    const router = listedAt(new Router(circumstances(routes)).take(at("north")), "north")
+    expect(pages(listedAt(router.take(at("south")), "north"))).toEqual(["north north", "south south"])
+  })
+
+  it("does not follow the list of a silenced site", () => {
+    const router = new Router(circumstances(routes, [workAtNorth])).take(at("south"))
+    expect(pages(listedAt(router, "north"))).toEqual(["south south"])
   })
 
   it("is paged even if it keeps changing sites within group_wait", () => {
