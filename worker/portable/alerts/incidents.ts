@@ -179,7 +179,6 @@ function begin(
   const known = incidents.get(symptom)
   const forMs = entry.effect === "opens" ? (rule.forMs ?? entry.forMs) : 0
   const lasts = entry.effect === "happens" ? wallTime(now + entry.lastsMs) : undefined
-  const reported = originOf(event.id)
   const plannedMs = event.severity === "info" ? entry.plannedMs : undefined
   const plannedUntil = plannedMs === undefined ? undefined : wallTime(now + (rule.plannedMs ?? plannedMs))
   if (known === undefined) {
@@ -190,26 +189,46 @@ function begin(
       forMs > 0 ? { ...fresh, dueAt: wallTime(now + forMs) } : opened({ ...fresh, dueAt: lasts }, now)
     return new Map(incidents).set(symptom, incident)
   }
+  const report = { event, entry, rule, forMs, lasts, plannedUntil }
+  const isActive = known.phase === "pending" || known.phase === "open"
+  const next = isActive ? repeated(known, report) : recurred(known, report, now)
+  return next === known ? incidents : new Map(incidents).set(symptom, next)
+}
+
+/** An event that begins a condition, with what the catalogue and the operator's rule make of it. */
+interface Beginning {
+  readonly event: PlacedEvent
+  readonly entry: CatalogueEntry & { readonly effect: "opens" | "happens" }
+  readonly rule: KindRule
+  /** How long the condition must last before its incident opens. */
+  readonly forMs: number
+  /** When the incident of a one-off event expires. */
+  readonly lasts: WallTime | undefined
+  readonly plannedUntil: WallTime | undefined
+}
+
+/** A condition that has not ended is reported again. Returns `known` if the report has no news. */
+function repeated(known: Incident, { event, lasts, plannedUntil }: Beginning): Incident {
   const { detail } = event
-  // It may recur at another place, where other routes, silences and explanations apply.
-  const labels = { ...known.labels, ...placeOf(event) }
-  if (known.phase === "pending" || known.phase === "open") {
-    // The witness sees only that a node is missing. The node's neighbours know why.
-    if (known.plannedUntil !== undefined && reported === undefined) return incidents
-    const isNews = known.detail !== detail || lasts !== undefined || isBefore(known.reported, reported)
-    const planned = plannedUntil && (known.plannedUntil ?? plannedUntil)
-    return isNews
-      ? new Map(incidents).set(symptom, {
-          ...known,
-          detail,
-          labels: lasts === undefined ? known.labels : labels,
-          reported,
-          plannedUntil: planned,
-          eventAt: lasts === undefined ? known.eventAt : event.at,
-          dueAt: known.listedBy === undefined ? (lasts ?? known.dueAt) : known.dueAt,
-        })
-      : incidents
+  const reported = originOf(event.id)
+  // The witness sees only that a node is missing. The node's neighbours know why.
+  if (known.plannedUntil !== undefined && reported === undefined) return known
+  const isNews = known.detail !== detail || lasts !== undefined || isBefore(known.reported, reported)
+  if (!isNews) return known
+  return {
+    ...known,
+    detail,
+    labels: lasts === undefined ? known.labels : { ...known.labels, ...placeOf(event) },
+    reported,
+    plannedUntil: plannedUntil && (known.plannedUntil ?? plannedUntil),
+    eventAt: lasts === undefined ? known.eventAt : event.at,
+    dueAt: known.listedBy === undefined ? (lasts ?? known.dueAt) : known.dueAt,
   }
+}
+
+/** The condition of an incident that is clearing or resolved has returned. */
+function recurred(known: Incident, report: Beginning, now: WallTime): Incident {
+  const { event, entry, rule, forMs, lasts, plannedUntil } = report
   const wasResolved = known.phase === "resolved"
   // The returns of a brief incident are one spell, and do not make it flap. Nor does planned work.
   const isSameSpell = !wasResolved && (known.isBrief || hasMovedWhileDown(known, event, now))
@@ -227,10 +246,11 @@ function begin(
   const severity = wasResolved ? severityOf(entry, event, rule) : known.severity
   const again = {
     ...known,
-    detail,
+    detail: event.detail,
     severity,
-    labels: { ...labels, severity },
-    reported,
+    // It may recur at another place, where other routes, silences and explanations apply.
+    labels: { ...known.labels, ...placeOf(event), severity },
+    reported: originOf(event.id),
     plannedUntil,
     beganAt: known.phase === "resolved" ? beginningOf(event, now) : known.beganAt,
     eventAt: event.at,
@@ -244,15 +264,8 @@ function begin(
     dueAt: lasts,
   }
   const text = hasLasted ? "it had not ended" : `happened again (${again.count} times)`
-  if (wasResolved && forMs > 0) {
-    const pending: Incident = {
-      ...again,
-      phase: "pending",
-      acknowledged: undefined,
-      dueAt: wallTime(now + forMs),
-    }
-    return new Map(incidents).set(symptom, pending)
-  }
+  if (wasResolved && forMs > 0)
+    return { ...again, phase: "pending", acknowledged: undefined, dueAt: wallTime(now + forMs) }
   // An acknowledgement stays valid while the incident comes and goes, but not after it was resolved.
   const acknowledgement = wasResolved ? undefined : known.acknowledged
   const open: Incident = {
@@ -261,7 +274,7 @@ function begin(
     acknowledged: acknowledgement,
     openedAt: wasResolved ? now : (known.openedAt ?? now),
   }
-  return new Map(incidents).set(symptom, noted(open, text, now))
+  return noted(open, text, now)
 }
 
 /** While its ticket moves, no site reports a service as down for a moment. */
