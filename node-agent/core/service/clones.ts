@@ -151,3 +151,22 @@ export function missingOn(
 ): ServiceName | undefined {
   return onlyWith.find((name) => phases.get(member)?.get(name)?.phase !== "running")
 }
+
+/**
+ * A service in `only_with` that runs on another node than `owner` (SPEC S30.4). One that runs nowhere, or is
+ * a clone, is reported by itself.
+ */
+export function distantCompanion(
+  { ordered, view, sites }: ServiceState,
+  { onlyWith = [] }: ServiceConfig,
+  owner: NodeId,
+): ServiceName | undefined {
+  return onlyWith.find((name) => {
+    const record = ordered.services.find(({ service }) => service === name)
+    const other = record?.assignment?.owner
+    if (other !== undefined) return other !== owner && view?.phases.get(other)?.get(name)?.phase === "running"
+    return (
+      record !== undefined && [...sites.values()].some(({ silent, active }) => !silent && active.has(name))
+    )
+  })
+}

@@ -25,7 +25,7 @@ import { impairmentIn } from "../../core/replicated/cause.ts"
 import type { ServiceRecord } from "../../core/replicated/state.ts"
 import { type ClockFault, clockProblems, type FileFault, fileProblems } from "../../core/ring/conditions.ts"
 import { type CheckStatus, checksStatus } from "../../core/service/checks/status.ts"
-import { type CloneStatus, clonesStatus } from "../../core/service/clones.ts"
+import { type CloneStatus, clonesStatus, distantCompanion } from "../../core/service/clones.ts"
 import {
   type AtHolder,
   atHolder,
@@ -240,6 +240,8 @@ export interface NodeStatus extends GateStatus, LeftoverStatus, ForceStatus, Par
     readonly dual_active?: true | undefined
     /** A problem that the owner reports, and that is no reason to stop the service. */
     readonly impairment?: Obstacle | undefined
+    /** A service in its `only_with` that runs on another node, to which it cannot follow. */
+    readonly apart_from?: string | undefined
     readonly pointer_faults?: ReachStatus["pointer_faults"]
     readonly pointers_confirmed?: ReachStatus["pointers_confirmed"]
     readonly unreachable?: ReachStatus["unreachable"]
@@ -440,6 +442,7 @@ function serviceStatus(
   const takeover = takeovers.get(record.service)
   const owned = assignment?.owner === node.self.id && own !== undefined
   const state = placement?.kind === "blocked" ? "blocked" : owned ? own.phase : (phase?.phase ?? "stopped")
+  const isStaying = state === "running" && assignment !== undefined && !assignment.revoked
   return {
     name: record.service,
     ticket: service?.ticket ?? "",
@@ -470,6 +473,7 @@ function serviceStatus(
     dual_active: node.dualActiveServices.has(record.service) || undefined,
     ...abilityStatus(node, record.service),
     impairment: phase && impairmentIn(phase),
+    apart_from: service && isStaying ? distantCompanion(node, service, assignment.owner) : undefined,
     ...reachStatus(node, record),
     safety: service === undefined ? undefined : safetyNow(node, service, now),
     ...(service?.replicas === true ? replicationStatus(node, service, record, now) : {}),

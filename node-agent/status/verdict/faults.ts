@@ -53,6 +53,7 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
     ...linkFaults(answer, from),
     ...maintenanceIn(status),
     ...impairmentsIn(answer),
+    ...services.flatMap(leftBehind),
     ...services.flatMap(pointerProblems),
     ...pointerDoubts(answer),
     ...(answer.unbound_health_ports ?? []).map(({ service, port, reason }) =>
@@ -198,6 +199,12 @@ function replicasBehind(service: Status["services"][number]): readonly Problem[]
           "If this lasts, check that it can reach the service's port on the primary, and read its node's log.",
       }),
     )
+}
+
+function leftBehind({ name, owner, apart_from: companion }: Status["services"][number]): readonly Problem[] {
+  return companion === undefined
+    ? []
+    : [problemOf({ code: "left-behind", service: name, node: owner, companion })]
 }
 
 function waitingWrites({ name, writes_wait_for: count }: Status["services"][number]): readonly Problem[] {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
-import { configOf, ipService } from "../../support/layouts.ts"
+import { configOf, ipService, selfLease } from "../../support/layouts.ts"
 import { answerAt } from "../world/status.ts"
 import { World } from "../world/world.ts"
 
@@ -93,4 +93,27 @@ test("[S29] a restart in place degrades the status of each member, and moves no 
   }
   expect(statesWith("restarting: one: not running")).toEqual(["degraded", "degraded"])
   expect(statesWith("")).toEqual(["healthy", "healthy"])
+})
+
+test("[S30] a service that cannot follow its companion degrades the status until a cleanup", () => {
+  const follower = service(web, { ...ipService, only_with: [proxy], migration_threshold: 1 })
+  const world = new World(configOf("1x2", { service: [service(proxy, selfLease), follower] }), { seed: 4 })
+  const shown = () => [1, 2].map((id) => judge(answerAt(world, id)).kind)
+  const moveProxy = (to: number): void => {
+    world.command(1, { kind: "service-move", service: serviceName(proxy), to: nodeId(to) })
+    world.run(15_000)
+  }
+  world.start()
+  world.run(30_000)
+  world.die(1, web)
+  world.run(15_000)
+  moveProxy(2)
+  expect(shown()).toEqual(["healthy", "healthy"])
+  moveProxy(1)
+  expect([world.active(proxy), world.active(web)]).toEqual([[1], [2]])
+  expect(shown()).toEqual(["degraded", "degraded"])
+  world.command(1, { kind: "service-cleanup", service: serviceName(web) })
+  world.run(15_000)
+  expect(world.active(web)).toEqual([1])
+  expect(shown()).toEqual(["healthy", "healthy"])
 })

@@ -46,6 +46,7 @@ const cases: { readonly [Code in ProblemCode]: Case<Code> } = {
   "pending-at-site": ["- web", {}],
   unable: ["service-unable web", { cause: "no-carrier" }],
   impaired: ["service-impaired web", { cause: "rp-filter" }],
+  "left-behind": ["service-impaired web", { companion: "db" }],
   incomplete: ["service-incomplete web", { cause: "preferred-failed" }],
   "minor-stop-failed": ["service-stop-failed web", { cause: "resource-stuck" }],
   "clone-broken": ["service-unable web", { cause: "stopped" }],

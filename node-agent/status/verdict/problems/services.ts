@@ -103,6 +103,15 @@ export const serviceProblems = {
     fix: ({ cause, service }) => unableAdvice(cause, service),
     paging: pagesForService("service-impaired"),
   }),
+  "left-behind": entry<OfService & { node: string | undefined; companion: string }>({
+    means: "A service cannot follow a service in its `only_with`.",
+    severity: "warning",
+    text: ({ service, node, companion }) =>
+      `service ${service} runs on ${node}, but ${companion}, which its only_with names, runs on another node`,
+    fix: ({ service, companion }) =>
+      remedy`Move ${companion} back, or correct what keeps ${service} off that node. If it has failed there: ${command(`quorumbeat service cleanup ${service}`)}`,
+    paging: pagesForService("service-impaired"),
+  }),
   incomplete: entry<OfService & Detailed & { node: string | undefined; cause: string }>({
     means: "A service keeps running without a preferred resource.",
     severity: "critical",
