@@ -40,6 +40,8 @@ export class Instance {
   readonly confirmed = new Map<NodeId, { readonly length: number; readonly at: number }>()
   /** As primary: under the latest order that is in effect, another node could take over (SPEC RS42). */
   hasSuccessor = false
+  /** From the latest order to wait. */
+  awaitsRepair = false
   /** As primary: how much it has acknowledged. */
   #acknowledged = 0
 

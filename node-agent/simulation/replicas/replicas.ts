@@ -86,6 +86,7 @@ export class WorldReplicas {
         return this.#byControl(host, () => this.#tellPosition(host, service, order.set))
       case "wait-for":
         instance.ordered = order.set
+        instance.awaitsRepair = order.awaitsRepair === true
         return this.#orderToWait(host, service, order)
     }
   }
@@ -292,7 +293,8 @@ export class WorldReplicas {
     const instance = this.instance(host.id, service)
     const { life } = instance
     const latest = this.#around.now() + successorWithin
-    const waits = (): boolean => !instance.hasSuccessor && this.#around.now() < latest
+    const waits = (): boolean =>
+      !instance.hasSuccessor && (instance.awaitsRepair || this.#around.now() < latest)
     this.#whilePrimary(host, instance, waits, () => {
       if (instance.life === life) instance.end()
       answer()

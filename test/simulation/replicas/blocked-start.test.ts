@@ -5,9 +5,10 @@ import type { Plain } from "../../support/config-builder.ts"
 import { configOf, type LayoutName } from "../../support/layouts.ts"
 import { statusAt } from "../world/status.ts"
 import type { World } from "../world/world.ts"
-import { ledger, moveTicket } from "./setup.ts"
+import { ledger, moveTicket, setAt } from "./setup.ts"
 import {
   beforeSwitchover,
+  breakPooler,
   isPromoted,
   moveService,
   serves,
@@ -65,6 +66,19 @@ describe.each(clusters)("[RS43] with %s", (_, layout, keys) => {
   test("the service starts after a switchover that left writes behind", () => {
     const world = afterDivergence(layout, keys, switchOver)
     expect(serves(world, 2, 15_000)).toBe(true)
+    expect(world.violations).toEqual([])
+  })
+
+  test("the primary stays up for a rewind that outlasts the application's start timeout", () => {
+    const world = afterDivergence(layout, keys, (each) => {
+      breakPooler(each, [2], 8_000)
+      crash(each)
+    })
+    world.replicas.stepTime = 20_000
+    world.replicas.commit(world.host(2), ledger, () => undefined)
+    world.start(1)
+    expect(world.runUntil(() => !isPromoted(world, 2), 300_000)).toBe(true)
+    expect(setAt(world, 2)).toContain(1)
     expect(world.violations).toEqual([])
   })
 

@@ -222,7 +222,7 @@ export class ReplicaKeeper {
 
   /**
    * A later resource has failed to start. Replicas can catch up only from a running primary, so it stays up
-   * for a while if none is ready to take over (SPEC RS42).
+   * for a while if none is ready to take over (SPEC RS42), or until one has been repaired (RS43.1).
    */
   async awaitSuccessor(signal: AbortSignal): Promise<void> {
     if (!this.#isOpen || this.#context.serviceNodes().length < 2) return
@@ -231,7 +231,7 @@ export class ReplicaKeeper {
     const deadline = after(monotonicNow(), successorWithin)
     const isOver = (): boolean =>
       signal.aborted ||
-      monotonicNow() >= deadline ||
+      (monotonicNow() >= deadline && this.#waited?.awaitsRepair !== true) ||
       (this.#waiting !== undefined && leavesSuccessor(this.#waiting))
     await this.waits.during("a replica that can take over", async () => {
       while (!isOver()) await sleep(successorInterval)

@@ -51,7 +51,7 @@ import type { ServiceInView } from "./candidates.ts"
 import { hasNote } from "./instance-notes.ts"
 import { historyOfOpen } from "./marks.ts"
 import { isInTheWay, mayDetachPredecessor } from "./predecessor.ts"
-import { missingReplicas, promotabilityOf, reportedBy, shortfallOf } from "./sets.ts"
+import { hasUnusableReplica, missingReplicas, promotabilityOf, reportedBy, shortfallOf } from "./sets.ts"
 
 /** Time in ms that a flapping replica, or one that was not asked, has to follow before it joins. */
 const steadyFor = millis(5_000)
@@ -110,9 +110,7 @@ export function whileRunning(
   )
   // A replica that needs a rewind or copy (it is `unusable`) gets it only once the floor has this epoch (SPEC
   // RS38). A detached node would keep the floor from rising, so none is kept while such a replica waits.
-  const needsFloor =
-    set.floor.epoch !== epoch &&
-    service.nodes.some((id) => promotabilityOf(node, service, id, epoch) === "unusable")
+  const needsFloor = set.floor.epoch !== epoch && hasUnusableReplica(node, service, epoch)
   // Failed nodes stay as detached, but only as many as are missing before writes can go on
   // (`missingReplicas`, which is 0 without `alone = "wait"`). None becomes detached before the primary is
   // open, because it may lack something that clients will read (SPEC RS9).

@@ -175,6 +175,8 @@ export interface Waits {
   readonly detached: readonly NodeId[]
   /** Those of `nodes` that are joining or leaving. Undefined if there are none. */
   readonly inTransit?: readonly NodeId[] | undefined
+  /** The start waits for a replica's rewind or copy (SPEC RS43.1). */
+  readonly awaitsRepair?: true
   /** How many more replicas have to be in sync before the primary acknowledges any write. */
   readonly missing: number
   /** What operators were last told about the replicas. */

@@ -51,7 +51,8 @@ export const replicaProblems = {
     severity: "critical",
     text: ({ service, count }) =>
       `writes to service ${service} are blocked: ${count} more ${count === 1 ? "replica has" : "replicas have"} to be in sync`,
-    fix: () => "Bring back its other nodes.",
+    fix: () =>
+      'Bring back its other nodes, and let them catch up. To accept writes on one node, remove alone = "wait".',
     paging: pages("service-waits", theService),
   }),
   "writes-stalled": entry<OfService & Detailed & { witnessCounts: boolean }>({

@@ -5,6 +5,7 @@ import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { ReplicaKeeper } from "../../../../node-agent/control/services/replica/keeper.ts"
+import { successorWithin } from "../../../../node-agent/core/replicated/in-sync.ts"
 import {
   commitWaits,
   type InstanceReport,
@@ -85,7 +86,7 @@ const deadline = after(monotonicNow(), millis(60_000))
 const right = { epoch: "0.0.1.2", deadline }
 const primary = { node: nodeId(1), epoch: "0.0.1.2" }
 const follow = (mayReplace = false): ReplicaOrder => ({ kind: "follow", primary, mayReplace })
-const waitFor = (set: string, ...nodes: readonly number[]): ReplicaOrder => {
+const waitFor = (set: string, ...nodes: readonly number[]): ReplicaOrder & { kind: "wait-for" } => {
   return { kind: "wait-for", epoch: "0.0.1.2", set, nodes: nodes.map(nodeId) }
 }
 const address = config.nodes[0]?.links[0]?.host
@@ -539,4 +540,15 @@ test("[RS43] the progress of a primary says that it is open only once its promot
   promotion.resolve()
   await start
   await eventually(() => progress()?.openEpoch === right.epoch)
+})
+
+test("[RS43] after a failed start, the primary stays up for as long as a replica is repaired", async () => {
+  const { keeper } = keeperOf()
+  onTestFinished(() => keeper.end())
+  keeper.follow({ ...waitFor("0.1.1"), missing: 1, awaitsRepair: true })
+  await keeper.primary.start(right, signal)
+  const ended = keeper.awaitSuccessor(signal).then(() => "ended")
+  expect(await Promise.race([ended, sleep(successorWithin + 500, "waiting")])).toBe("waiting")
+  keeper.follow(waitFor("0.1.2", 2))
+  expect(await ended).toBe("ended")
 })
