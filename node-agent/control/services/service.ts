@@ -408,7 +408,8 @@ export class ServiceRunner {
       // The lease may have been renewed since the start was refused.
       const isLate = cause instanceof NotBegun || monotonicNow() >= until
       const obstacle = isLate ? tooLate : await obstacleOf(this.#resources, resource)
-      if (!isLate && resource !== this.#replica?.primary) await this.#replica?.awaitSuccessor(signal)
+      if (!isLate && resource !== this.#replica?.primary)
+        await this.#replica?.awaitSuccessor(resource.config.name, signal)
       return { ...(await this.#failedStart(reason, begun)), obstacle }
     }
     await this.#minor.start(right, signal)

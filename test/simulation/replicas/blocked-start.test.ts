@@ -69,7 +69,7 @@ describe.each(clusters)("[RS43] with %s", (_, layout, keys) => {
     expect(world.violations).toEqual([])
   })
 
-  test("the primary stays up for a rewind that outlasts the application's start timeout", () => {
+  function duringSlowRewind(): World {
     const world = afterDivergence(layout, keys, (each) => {
       breakPooler(each, [2], 8_000)
       crash(each)
@@ -77,6 +77,19 @@ describe.each(clusters)("[RS43] with %s", (_, layout, keys) => {
     world.replicas.stepTime = 20_000
     world.replicas.commit(world.host(2), ledger, () => undefined)
     world.start(1)
+    return world
+  }
+
+  test("a failed start stops waiting for the rewind of a node that is lost", () => {
+    const world = duringSlowRewind()
+    expect(world.runUntil(() => !isPromoted(world, 2), 20_000)).toBe(false)
+    world.powerOff(1)
+    const hasFailed = () => statusAt(world, 2).services[0]?.failures.length === 1
+    expect(world.runUntil(hasFailed, 30_000)).toBe(true)
+  })
+
+  test("the primary stays up for a rewind that outlasts the application's start timeout", () => {
+    const world = duringSlowRewind()
     expect(world.runUntil(() => !isPromoted(world, 2), 300_000)).toBe(true)
     expect(setAt(world, 2)).toContain(1)
     expect(world.violations).toEqual([])

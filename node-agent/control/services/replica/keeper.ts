@@ -224,7 +224,7 @@ export class ReplicaKeeper {
    * A later resource has failed to start. Replicas can catch up only from a running primary, so it stays up
    * for a while if none is ready to take over (SPEC RS42), or until one has been repaired (RS43.1).
    */
-  async awaitSuccessor(signal: AbortSignal): Promise<void> {
+  async awaitSuccessor(resource: string, signal: AbortSignal): Promise<void> {
     if (!this.#isOpen || this.#context.serviceNodes().length < 2) return
     this.#reporter.hasStartFailed = true
     this.#notes.reportChanges()
@@ -233,9 +233,12 @@ export class ReplicaKeeper {
       signal.aborted ||
       (monotonicNow() >= deadline && this.#waited?.awaitsRepair !== true) ||
       (this.#waiting !== undefined && leavesSuccessor(this.#waiting))
-    await this.waits.during("a replica that can take over", async () => {
-      while (!isOver()) await sleep(successorInterval)
-    })
+    await this.waits.during(
+      `a replica that can take over, because ${resource} has failed to start`,
+      async () => {
+        while (!isOver()) await sleep(successorInterval)
+      },
+    )
   }
 
   /** Sends outstanding writes to the replicas, unless that takes too long. The runner then stops it. */

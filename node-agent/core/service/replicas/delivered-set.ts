@@ -9,6 +9,7 @@ import { isDeparting, sendHeartbeatNow, siteOf } from "../../ticket/in-sync-site
 import { askVotersNow } from "../../ticket/set-reports.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { neededToPromote } from "./data-checks.ts"
+import { isPresent } from "./predecessor.ts"
 import { currentAssignment, hasUnusableReplica, missingReplicas, reportedBy, shortfallOf } from "./sets.ts"
 import { idle, instanceOf, type Redundancy, update } from "./state.ts"
 
@@ -82,6 +83,14 @@ export function onSetDelivered(step: ServiceStep, set: InSyncSet | undefined): v
     isMaintained: instance.isMaintained === true,
     seenEpoch: instance.seenEpoch,
   })
+}
+
+/** A failed start no longer waits for a repair once all nodes outside the set are gone (SPEC RS43.1). */
+export function endAbandonedRepair(node: ServiceState, service: ServiceConfig): void {
+  const { waits } = instanceOf(node, service.name)
+  if (waits?.awaitsRepair !== true || waits.inTransit !== undefined) return
+  if (service.nodes.some((id) => !waits.nodes.includes(id) && isPresent(node, id))) return
+  update(node, service.name, { waits: { ...waits, awaitsRepair: undefined, isOrdered: false } })
 }
 
 /** Whether the configuration allows a second in-sync node, so that being alone is worth a warning. */

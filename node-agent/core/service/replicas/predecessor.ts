@@ -155,6 +155,7 @@ export function isBeingSucceeded(node: ServiceState): boolean {
   })
 }
 
-function isPresent(node: ServiceState, id: NodeId): boolean {
+/** Whether the node is a member, here or at its own site. */
+export function isPresent(node: ServiceState, id: NodeId): boolean {
   return node.view?.members.includes(id) === true || isPresentElsewhere(node, id)
 }

@@ -176,7 +176,7 @@ export interface Waits {
   /** Those of `nodes` that are joining or leaving. Undefined if there are none. */
   readonly inTransit?: readonly NodeId[] | undefined
   /** The start waits for a replica's rewind or copy (SPEC RS43.1). */
-  readonly awaitsRepair?: true
+  readonly awaitsRepair?: true | undefined
   /** How many more replicas have to be in sync before the primary acknowledges any write. */
   readonly missing: number
   /** What operators were last told about the replicas. */

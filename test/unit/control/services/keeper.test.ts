@@ -521,7 +521,7 @@ test("[RS41] a waiting commit is reported, until a later resource has failed to 
   keeper.follow(waitFor("0.1.1", 2))
   await keeper.primary.start(right, signal)
   await eventually(() => topics()?.includes(commitWaits) || undefined)
-  await keeper.awaitSuccessor(signal)
+  await keeper.awaitSuccessor("pooler", signal)
   expect(topics()).toEqual([])
 })
 
@@ -543,12 +543,13 @@ test("[RS43] the progress of a primary says that it is open only once its promot
 })
 
 test("[RS43] after a failed start, the primary stays up for as long as a replica is repaired", async () => {
-  const { keeper } = keeperOf()
+  const { keeper, told } = keeperOf()
   onTestFinished(() => keeper.end())
   keeper.follow({ ...waitFor("0.1.1"), missing: 1, awaitsRepair: true })
   await keeper.primary.start(right, signal)
-  const ended = keeper.awaitSuccessor(signal).then(() => "ended")
+  const ended = keeper.awaitSuccessor("pooler", signal).then(() => "ended")
   expect(await Promise.race([ended, sleep(successorWithin + 500, "waiting")])).toBe("waiting")
+  expect(told.findLast((each) => each.kind === "notes")?.notes[0]?.text).toMatch(/pooler has failed to start/)
   keeper.follow(waitFor("0.1.2", 2))
   expect(await ended).toBe("ended")
 })
