@@ -3,7 +3,7 @@
  * as a new membership, becomes one entry.
  */
 
-import { knownEntry } from "../../../protocol/events/catalogue.ts"
+import { endsOf, knownEntry } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { HistoryEntry } from "../../control/history/history.ts"
 import { causesFirst, type Roles, rolesOf } from "./causes.ts"
@@ -25,8 +25,9 @@ export interface HistoryLine {
 const sameWithinMs = 10_000
 
 interface Candidate extends HistoryLine, Roles {
-  /** The id of an event. */
+  /** The id and the kind of an event. */
   readonly id: string | undefined
+  readonly kind: string | undefined
   /** Who noticed it: the node of an event, or else the source. */
   readonly origins: readonly string[]
 }
@@ -53,7 +54,8 @@ export function mergeHistories(sources: readonly Source[], service?: string): re
     const isAgain =
       line.subject === "" ||
       (line.id !== undefined && known?.origins.some((origin) => line.origins.includes(origin)))
-    if (known === undefined || isAgain || line.at_ms - known.at_ms > sameWithinMs)
+    const isNew = known === undefined || isAgain || line.at_ms - known.at_ms > sameWithinMs
+    if (isNew || merged.slice(index + 1).some((between) => reverses(line, between)))
       latest.set(line.text, merged.push(line) - 1)
     else merged[index] = { ...withSourcesOf(known, line), origins: [...known.origins, ...line.origins] }
   }
@@ -64,6 +66,13 @@ export function mergeHistories(sources: readonly Source[], service?: string): re
     severity,
     by: by.toSorted(),
   }))
+}
+
+/** Whether one node recorded both, and one event ends the condition that the other begins. */
+function reverses(a: Candidate, b: Candidate): boolean {
+  if (a.kind === undefined || b.kind === undefined || a.subject !== b.subject) return false
+  const areOpposite = endsOf(a.kind).includes(b.kind) || endsOf(b.kind).includes(a.kind)
+  return areOpposite && a.origins.some((origin) => b.origins.includes(origin))
 }
 
 function withSourcesOf(line: Candidate, copy: Candidate): Candidate {
@@ -133,8 +142,19 @@ function linesOf(name: string, entry: HistoryEntry, service?: string): readonly 
   if (service !== undefined && subject !== service && !isMembership) return []
   const severity = entry.kind === "event" ? entry.event.severity : "info"
   const id = entry.kind === "event" ? entry.event.id : undefined
+  const kind = entry.kind === "event" ? entry.event.kind : undefined
   const origins = [id !== undefined && isFromNode(entry) ? `node ${id.split("-")[0]}` : name]
   return [
-    { id, origins, at_ms: entry.at_ms, text: sentence, subject, severity, by: [name], ...rolesOf(entry) },
+    {
+      id,
+      kind,
+      origins,
+      at_ms: entry.at_ms,
+      text: sentence,
+      subject,
+      severity,
+      by: [name],
+      ...rolesOf(entry),
+    },
   ]
 }

@@ -39,6 +39,17 @@ describe("the history of a cluster", () => {
     ])
   })
 
+  it.each([
+    ["service-in-sync", "service-waits"],
+    ["service-waits", "service-in-sync"],
+  ])("lists another node's %s again if %s came in between", (kind, opposite) => {
+    const reported = mergeHistories([
+      { name: "a1", entries: [event(1_000, "1-1-1", kind, "db")] },
+      { name: "a2", entries: [event(2_000, "2-1-1", opposite, "db"), event(3_000, "2-1-2", kind, "db")] },
+    ])
+    expect(reported.map(({ at_ms, by }) => `${at_ms} ${by}`)).toEqual(["1000 a1", "2000 a2", "3000 a2"])
+  })
+
   it("leaves out what a node reports after each start, unless something was wrong", () => {
     const entries = [
       event(1_000, "1-1-1", "lease-file-failed", "a1"),
