@@ -74,6 +74,10 @@ const clusters: TestCluster[] = []
 export async function endClusters(): Promise<void> {
   for (const cluster of clusters.splice(0)) {
     await environment.CLUSTER.getByName(registryName).unregisterCluster(cluster.name)
+    // An alarm that is running right now would set the next one, and its pages would reach a later test.
+    await runInDurableObject(cluster.stub, (_instance, { storage }) => {
+      storage.setAlarm = () => Promise.resolve()
+    })
     await cluster.forgetAlarm()
   }
 }

@@ -6,7 +6,7 @@ import { registryName } from "../../../worker/cluster/cluster.ts"
 import { signOut } from "../../../worker/http/dashboard/session.ts"
 import { pages } from "../../../worker/http/dashboard/views.ts"
 import { Platform } from "../quota/platform.ts"
-import { healthyCluster, receiver } from "../quota/visitors.ts"
+import { healthyCluster, receiver, watchPager } from "../quota/visitors.ts"
 import { environment, operatorCredential, TestCluster } from "../witness-client.ts"
 import { browse, cookieOf, origin, signIn, submit } from "./browser.ts"
 
@@ -17,14 +17,13 @@ afterEach(() => {
 
 it("the link in a notification leads to its incident, also through the sign-in and a typing error", async () => {
   Object.assign(env, { PUBLIC_URL: origin })
-  const sent = vi
-    .spyOn(globalThis, "fetch")
-    .mockImplementation(async () => new Response("{}", { status: 202 }))
+  const sent = watchPager()
   const { cluster, credential } = await healthyCluster(`group_wait = "0s"\n${receiver}`)
   const event = { id: "1-1-1", kind: "service-failed", subject: "pump", severity: "critical" } as const
   await cluster.node(1).post([], { events: [{ ...event, at: wallTime(Date.now()), detail: "" }] })
-  await vi.waitFor(() => expect(sent).toHaveBeenCalled(), 20_000)
-  const [link = ""] = /https:\/\/witness\.example[^"]+/.exec(String(sent.mock.calls[0]?.[1]?.body)) ?? []
+  const body = await vi.waitUntil(() => sent.find((each) => each.includes(cluster.name)), 20_000)
+  expect(body).toContain(origin)
+  const [link = ""] = /https:\/\/witness\.example[^"]+/.exec(body) ?? []
   const nextIn = async (page: Response): Promise<string> =>
     /name="next" value="([^"]*)"/.exec(await page.text())?.[1] ?? ""
   const form = { cluster: cluster.name, next: await nextIn(await browse(link)) }
