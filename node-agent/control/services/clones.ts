@@ -192,6 +192,8 @@ class CloneKeeper {
   }
 
   follow(order: CloneOrder): void {
+    // The core repeats its orders after each live change. That must not restart and double the backoff.
+    if (order === this.#order) return
     this.#order = order
     this.#reconcile()
   }

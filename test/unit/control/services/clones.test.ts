@@ -134,3 +134,16 @@ test("[S29] a clone that leaves the configuration is stopped", async () => {
   await eventually(() => notes().length === 4)
   expect(notes().slice(2)).toEqual(["stop two", "stop one"])
 })
+
+test("[S29] the orders that each live change repeats do not put off a clone's start", async () => {
+  const { config, clones, told, notes } = clonesOf()
+  clones.start([])
+  await eventually(() => told.length > 0)
+  // As many failed starts would raise the backoff to a minute.
+  for (let changes = 0; changes < 8; changes += 1) {
+    clones.configure(config)
+    clones.keep(proxy, "run")
+  }
+  await eventually(() => told.at(-1) === "runs")
+  expect(notes()).toEqual(["start one", "start two"])
+})
