@@ -264,7 +264,11 @@ export class AlertService {
 
   #silence({ silence }: AlertCommand & { readonly kind: "silence" }, now: WallTime): AlertAnswer {
     const { starts_at_ms: startsAt = now, ends_at_ms: endsAt, ...rest } = silence
-    if (endsAt <= now) return refused("body-malformed", "ends_at_ms: the time is in the past")
+    if (endsAt <= now)
+      return refused(
+        "body-malformed",
+        "the silence would already be over; choose a later start or a longer duration (ends_at_ms)",
+      )
     if (endsAt <= startsAt) return refused("body-malformed", "ends_at_ms: not after starts_at_ms")
     if (this.incidents.storedSilences().length >= silencesMax)
       return refused("limit-reached", `${silencesMax} silences`)

@@ -5,6 +5,7 @@
 
 import { entryOfKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
+import { recoveryTime, withBeginning } from "./flapping.ts"
 import type { Group, RoutingContext } from "./groups.ts"
 import { type Incident, type Incidents, isMomentary, noted, type PlacedEvent, symptomOf } from "./incident.ts"
 import { conditionOf, placeOf, symptomIn } from "./new-incident.ts"
@@ -76,20 +77,22 @@ interface Routing {
   readonly groups: ReadonlyMap<string, Group>
 }
 
+/** By symptom: the groups that must be resolved first, because a pager rings only once for an open alert. */
+export type Returns = ReadonlyMap<string, readonly Group[]>
+
 /**
  * Hands the incidents that have changed their site over to its receivers. The first site's acknowledgement
  * does not count for these. What a silence or that acknowledgement has held back is not sent afterwards.
- * `returned` has the symptoms that these receivers know as acknowledged. Only a relapse pages them again.
  */
 export function handedOver(
   before: Routing,
   after: Incidents,
   { rules, silences }: RoutingContext,
   now: WallTime,
-): Routing & { readonly returned: readonly string[] } {
+): Routing & { readonly returned: Returns } {
   let { groups } = before
   let incidents = after
-  const returned: string[] = []
+  const returned = new Map<string, readonly Group[]>()
   const route = (incident: Incident): readonly Target[] => {
     const routed = targetsOf(incident, rules, failingReceivers(after.values()), now)
     return routed.kind === "targets" ? routed.targets : []
@@ -100,18 +103,31 @@ export function handedOver(
     const targets = route(is)
     const added = targets.filter((target) => !isAmong(route(was), target))
     const own = [...groups.values()].filter(({ members }) => is.id in members)
-    if (added.some((target) => is.acknowledged || !isAmong(own, target))) {
-      const reopened = { ...is, acknowledged: undefined, openedAt: now }
-      const text = `opened again: site ${is.labels.site} has other receivers`
-      incidents = new Map(incidents).set(symptom, noted(reopened, text, now))
-    }
-    if (is.acknowledged && own.some((group) => group.toldAt !== undefined && isAmong(added, group)))
-      returned.push(symptom)
+    const again = own.filter((group) => isAmong(added, group) && mustRingAgain(group, is, now))
+    const reopens = again.length > 0 || added.some((target) => is.acknowledged || !isAmong(own, target))
+    if (again.length > 0) returned.set(symptom, again)
+    if (reopens) incidents = new Map(incidents).set(symptom, reopened(is, again.length > 0, now))
     if (!was.acknowledged && !bySilence(was.labels, silences, now)) continue
-    for (const group of own.filter((each) => each.toldAt === undefined && !isAmong(targets, each)))
+    const isObsolete = (group: Group): boolean =>
+      !isAmong(targets, group) || (reopens && group.escalation > 0)
+    for (const group of own.filter((each) => each.toldAt === undefined && isObsolete(each)))
       groups = withoutMember(groups, group, is.id)
   }
   return { incidents, groups, returned }
+}
+
+/** An acknowledgement at a pager is not known here, so any return rings, as rarely as a flapping incident. */
+function mustRingAgain({ toldAt, members }: Group, incident: Incident, now: WallTime): boolean {
+  if (toldAt === undefined) return false
+  const { id, acknowledged, openedAt = toldAt, relapses = [] } = incident
+  if (acknowledged || members[id] === "acknowledged") return true
+  return now - Math.min(toldAt, openedAt) >= recoveryTime(relapses, 0, now)
+}
+
+function reopened(incident: Incident, hasReturned: boolean, now: WallTime): Incident {
+  const relapses = hasReturned ? withBeginning(incident.relapses ?? [], now) : incident.relapses
+  const text = `opened again: site ${incident.labels.site} has other receivers`
+  return noted({ ...incident, acknowledged: undefined, openedAt: now, relapses }, text, now)
 }
 
 function isAmong(targets: readonly Target[], target: Target): boolean {

@@ -173,11 +173,8 @@ interface View {
 function firstNotification(view: View): CheckedGroup {
   const { group, members, firing, now } = view
   if (firing.length === 0) {
-    const text =
-      group.escalation === 0
-        ? "not sent: it ended before `group_wait` had passed"
-        : "not sent: it ended before this escalation step"
-    return { group: undefined, notification: undefined, remarks: remarksOf(view, members, text) }
+    const remarks = members.flatMap((member) => remarksOf(view, [member], whyNeverSent(member, view)))
+    return { group: undefined, notification: undefined, remarks }
   }
   if (group.from > now) return unchanged({ ...group, lookAt: group.from })
   const { group: checked, candidates, held, remarks } = withoutSuppressed(view, firing)
@@ -196,6 +193,16 @@ function firstNotification(view: View): CheckedGroup {
     return { group: still, notification: undefined, remarks: [...remarks, ...acknowledged] }
   }
   return notify({ ...view, group: checked }, "trigger", { about: candidates, repeat: 0, remarks })
+}
+
+function whyNeverSent({ openedAt, endedAt }: Incident, { group, circumstances, now }: View): string {
+  if (group.escalation > 0) return "not sent: it ended before this escalation step"
+  // A one-off event has no end of its own, and a recurring incident may still have its previous end.
+  const from = openedAt ?? now
+  const lasted = (endedAt !== undefined && endedAt >= from ? endedAt : now) - from
+  return lasted > timingsOf(group.route, circumstances.rules).group_wait
+    ? "not sent: it ended while it was held back"
+    : "not sent: it ended before `group_wait` had passed"
 }
 
 /** All members have been sent, because the others have moved to the next group. */

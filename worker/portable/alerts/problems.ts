@@ -45,6 +45,7 @@ export function withProblems(other: Evidence, lists: readonly ProblemList[], pla
     if (listed !== undefined) return isWaiting && !listed.isLasting ? "ended" : "unknown"
     // During each retry, a service that is down is listed as failed instead.
     if (condition.kind === "service-down" && open.has(`service-failed ${condition.subject}`)) return "unknown"
+    if (other.isEachEventNew && isInTransit(condition, lists)) return "unknown"
     // After a restart, a check that has not passed yet is no proof of a repair.
     const isNamed = ({ subject }: ReportedProblem): boolean => condition.subject === `check ${subject}`
     if (lists.some(({ report }) => report.open.some(isNamed))) return "unknown"
@@ -59,6 +60,17 @@ export function withProblems(other: Evidence, lists: readonly ProblemList[], pla
 /** When a ticket moves, the old site stops listing its down service before the new site begins to. */
 function isStillDown({ kind, phase, endedAt }: Condition, listed: ListedProblem | undefined): boolean {
   return kind === "service-down" && phase === "clearing" && (listed?.at ?? 0) > (endedAt ?? Infinity)
+}
+
+/**
+ * While its ticket moves or while it starts, a service is no longer listed as down, but does not run yet.
+ * This is only for the witness, whose other evidence ends the incident as soon as a site runs the service.
+ */
+function isInTransit({ kind, phase, subject }: Condition, lists: readonly ProblemList[]): boolean {
+  const isTransition = (problem: ReportedProblem): boolean =>
+    problem.kind === undefined ? subject === `service ${problem.subject}` : problem.kind === "mandate-lost"
+  if (kind !== "service-down" || phase !== "open") return false
+  return lists.some(({ report }) => report.open.some((problem) => !problem.planned && isTransition(problem)))
 }
 
 export function sourceOf({ site, node }: Pick<ProblemList, "site" | "node">): string {

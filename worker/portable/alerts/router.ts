@@ -5,7 +5,7 @@
  */
 
 import { earliest, type WallTime } from "../../../protocol/units.ts"
-import { fromUnsilencedEnd, handedOver, withListedSites, withSiteOf } from "./between-sites.ts"
+import { fromUnsilencedEnd, handedOver, type Returns, withListedSites, withSiteOf } from "./between-sites.ts"
 import { afterPages, nextLasting, withBriefOutages, withEarlierPages } from "./brief.ts"
 import { type Evidence, noEvidence } from "./evidence.ts"
 import {
@@ -94,31 +94,43 @@ export function advance(
   return settleWithRelapses({ ...state, groups: moved.groups }, moved, { circumstances, judgement }, now)
 }
 
-/** An incident that has returned after a recovery is first resolved at its receivers, and then sent again. */
+/**
+ * An incident that has returned after a recovery is first resolved at its receivers, and then sent again.
+ * If it has only returned to a site, that applies to the receivers of this site, and the incident stays open.
+ */
 function settleWithRelapses(
   { incidents: before, groups }: AlertState,
-  { incidents, returned }: { readonly incidents: Incidents; readonly returned: readonly string[] },
+  { incidents, returned }: { readonly incidents: Incidents; readonly returned: Returns },
   {
     circumstances,
     judgement,
   }: { readonly circumstances: RoutingContext; readonly judgement: IncidentContext },
   now: WallTime,
 ): Advanced {
-  const ended = [...before].flatMap(([symptom, was]) =>
-    returned.includes(symptom) || isRelapse(was, incidents.get(symptom) ?? was, now)
-      ? [[symptom, recovered(was, now)] as const]
-      : [],
-  )
+  const ended = [...before].flatMap(([symptom, was]) => {
+    const is = incidents.get(symptom) ?? was
+    const hasRelapsed = isRelapse(was, is, now)
+    const own = hasRelapsed
+      ? [...groups.values()].filter(({ members }) => was.id in members)
+      : returned.get(symptom)
+    if (own === undefined) return []
+    const over = hasRelapsed ? recovered(was, now) : { ...recovered(was, now), notes: is.notes }
+    return [{ symptom, is, over, own, hasRelapsed }]
+  })
   if (ended.length === 0) return settle({ incidents, groups }, before, circumstances, now)
-  const between = new Map([...before, ...ended])
+  const between = new Map([...before, ...ended.map(({ symptom, over }) => [symptom, over] as const)])
   // Other groups are left alone, because the returning incidents still inhibit what they explain.
   const closed = settle({ incidents: between, groups }, before, circumstances, now, {
-    only: new Set(ended.map(([, { id }]) => id)),
+    only: (group) =>
+      ended.some(({ over, own }) => over.id in group.members && own.some((each) => isSameStep(each, group))),
   })
   const next = new Map(incidents)
-  for (const [symptom, was] of ended) {
-    const closedOne = closed.state.incidents.get(symptom) ?? was
-    next.set(symptom, relapse(closedOne, incidents.get(symptom) ?? was, judgement, now))
+  for (const { symptom, is, over, hasRelapsed } of ended) {
+    const closedOne = closed.state.incidents.get(symptom) ?? over
+    next.set(
+      symptom,
+      hasRelapsed ? relapse(closedOne, is, judgement, now) : { ...is, notes: closedOne.notes },
+    )
   }
   const { state, notifications } = settle({ ...closed.state, incidents: next }, between, circumstances, now)
   return { state, notifications: [...closed.notifications, ...notifications] }
@@ -204,14 +216,17 @@ function kindRules({ kind }: AlertRules): Readonly<Record<string, KindRule>> {
 
 /**
  * Adds firing incidents to their groups, then checks all groups that are due or have changed. No new group
- * gets a lead in `closing`. With `only`, no group is checked unless it has one of these incidents.
+ * gets a lead in `closing`. `only` limits which groups are checked.
  */
 function settle(
   state: AlertState,
   before: Incidents,
   circumstances: RoutingContext,
   now: WallTime,
-  { closing = [], only }: { readonly closing?: readonly string[]; readonly only?: ReadonlySet<string> } = {},
+  {
+    closing = [],
+    only,
+  }: { readonly closing?: readonly string[]; readonly only?: (group: Group) => boolean } = {},
 ): Advanced {
   const changed = [...state.incidents].filter(([symptom, incident]) => before.get(symptom) !== incident)
   const changedIds = new Set(changed.map(([, { id }]) => id))
@@ -232,7 +247,7 @@ function settle(
   const notifications: Notification[] = []
   const remarks: Remark[] = [...unrouted]
   for (const [key, group] of enrolled) {
-    if (only !== undefined && !Object.keys(group.members).some((id) => only.has(id))) continue
+    if (only !== undefined && !only(group)) continue
     const due = group.lookAt !== undefined && group.lookAt <= now
     if (!due && !shifted && !Object.keys(group.members).some((id) => changedIds.has(id))) continue
     const isTaken = (lead: string): boolean =>

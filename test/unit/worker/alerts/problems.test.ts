@@ -73,6 +73,28 @@ describe("[A23] incidents agree with the list of problems", () => {
     },
   )
 
+  describe.each([
+    ["no site holds its ticket", problem("mandate-lost", "main/north", { lasting: false })],
+    ["it is starting", problem(undefined, "web", { lasting: false })],
+  ])("a service stays down while %s", (_, transition) => {
+    it.each(["runs", "is stopped by an operator"])("until it %s", (end) => {
+      const router = new Router()
+      const post = (open: ReportedProblem[], isRunning = false): Router => {
+        const report = { open, complete: true, outages: [], impact: "" }
+        const lists = [{ site, report, at: router.now, changedAt: router.now }]
+        const standing = () => (isRunning ? "ended" : "unknown")
+        const evidence = withProblems({ ...noEvidence, standing, isEachEventNew: true }, lists, places)
+        router.circumstances = { ...router.circumstances, evidence }
+        return router.take()
+      }
+      post([problem("service-down", "web")]).wait(60)
+      post([transition]).wait(120)
+      expect(sent(router)).toEqual(["trigger service-down"])
+      post([{ ...transition, planned: end !== "runs" }], end === "runs").wait(31)
+      expect(sent(router)).toEqual(["trigger service-down", "resolve service-down"])
+    })
+  })
+
   it("a restart of the reporter neither resolves nor repeats a page", () => {
     const router = new Router()
     list(router, [unable]).wait(60)
@@ -262,6 +284,16 @@ describe("[A25] one outage pages a receiver once", () => {
     router.take(signal("site-back", site, { site })).wait(2)
     router.take(signal("site-restarted", site, { site })).wait(600)
     expect(sent(router)).toEqual(expected)
+  })
+
+  it.each([
+    [2, "not sent: it ended before `group_wait` had passed"],
+    [600, "not sent: it ended while it was held back"],
+  ])("the history of an unsent incident that lasted %i s has the reason", (seconds, reason) => {
+    const router = new Router()
+    router.take(signal("voice-lost", site, { site }), a1("node-down")).wait(seconds)
+    router.take(a1("node-up")).wait(60)
+    expect(router.incident("node-down").notes.at(-1)?.text).toBe(reason)
   })
 
   it("a blackout shares its page with a node that stays away, and delays no later page", () => {

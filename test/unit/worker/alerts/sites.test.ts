@@ -82,6 +82,43 @@ describe.each(["service-down", "service-failed", "service-lapsed", "service-bloc
     expect(pages(router)).toEqual(["north north", "south south", "north north"])
   })
 
+  it("pages the first team again on its return, because that team may have acknowledged at its pager", () => {
+    const router = new Router(circumstances(routes))
+    for (const site of ["north", "south", "north"]) router.take(at(site)).wait(60)
+    const atNorth = router.sent.filter(({ receiver }) => receiver === "north").map(({ action }) => action)
+    expect(atNorth).toEqual(["trigger", "resolve", "trigger"])
+  })
+
+  it("pages each team only a few times if it changes sites every minute for an hour", () => {
+    const router = new Router(circumstances(routes))
+    for (let round = 0; round < 60; round += 1) router.take(at(round % 2 ? "south" : "north")).wait(60)
+    for (const team of ["north", "south"])
+      expect(pages(router).filter((page) => page.startsWith(team)).length).toBeLessThanOrEqual(5)
+  })
+
+  it.each([true, false])(
+    "restarts an escalation that both sites share only if acknowledged (%s)",
+    (isAcknowledged) => {
+      const steps = '[[escalation]]\nname = "boss"\n[[escalation.step]]\nafter = "5m"\nreceivers = ["boss"]\n'
+      const toml = routes.replaceAll(/receivers = .*/g, '$&\nescalation = "boss"')
+      const router = new Router(circumstances(toml + steps + receiverToml("boss")))
+      router.take(at("north")).wait(60)
+      if (isAcknowledged) acknowledge(router).wait(600)
+      router.take(at("south")).wait(isAcknowledged ? 290 : 230)
+      expect(pages(router)).toEqual(["north north", "south south"])
+      router.wait(20)
+      expect(pages(router).at(-1)).toBe("boss south")
+    },
+  )
+
+  it("escalates although it keeps changing sites, if nobody acknowledges it", () => {
+    const steps = '[[escalation]]\nname = "boss"\n[[escalation.step]]\nafter = "5m"\nreceivers = ["boss"]\n'
+    const toml = routes.replaceAll(/receivers = .*/g, '$&\nescalation = "boss"')
+    const router = new Router(circumstances(toml + steps + receiverToml("boss")))
+    for (let round = 0; round < 6; round += 1) router.take(at(round % 2 ? "south" : "north")).wait(55)
+    expect(pages(router).at(-1)).toBe("boss south")
+  })
+
   it("escalates at the second site only after that team has had its time", () => {
     const steps = '[[escalation]]\nname = "boss"\n[[escalation.step]]\nafter = "5m"\nreceivers = ["boss"]\n'
     const toml = routes.replace('receivers = ["south"]', '$&\nescalation = "boss"')
