@@ -183,7 +183,11 @@ export const catalogue = catalogueOf({
     forMs: millis(10_000),
     explainedBy: ["node-down"],
   }),
-  "check-passing": ends(["check-failing"], "check", "no longer fails", { history: "omit-after-start" }),
+  "check-passing": ends(["check-failing"], "check", "no longer fails", {
+    history: "omit-after-start",
+    // A check's first success is reported too. Only a removal has a detail.
+    sentence: (check, detail) => (detail === "" ? `check ${check} passes` : `check ${check}: ${detail}`),
+  }),
 
   // Replication.
   "service-alone": opens("warning", "service", "has no in-sync replica and cannot fail over", {
