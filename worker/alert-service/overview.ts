@@ -6,8 +6,9 @@ import { type Incident, isFiring } from "../portable/alerts/incident.ts"
 import type { Notification } from "../portable/alerts/notification.ts"
 import type { QueuedNotification } from "../portable/alerts/outbox/state.ts"
 import { formatMatcher } from "../portable/alerts/rules/matchers.ts"
-import { failingReceivers, targetsOf } from "../portable/alerts/rules/routes.ts"
+import { failingReceivers, isSameStep, targetsOf } from "../portable/alerts/rules/routes.ts"
 import type { AlertRules } from "../portable/alerts/rules/rules.ts"
+import { bySameOutage, type Receiving } from "../portable/alerts/same-outage.ts"
 import { mutedByTime, type Silence, suppression } from "../portable/alerts/suppression.ts"
 
 export function describeIncident(incident: Incident): object {
@@ -82,11 +83,18 @@ function explainUngrouped(incident: Incident, { rules, incidents, now }: Context
 function explainGroup(
   incident: Incident,
   group: Group,
-  { rules, silences, incidents, now }: Context,
+  { rules, silences, incidents, groups, now }: Context,
 ): object {
   const { receiver, escalation, lead, lookAt: next, toldAt } = group
   const sent = group.members[incident.id]
-  const held = suppression(incident, incidents, { rules, silences }, now)
+  const suppressionOf = (each: Incident) => suppression(each, incidents, { rules, silences }, now)
+  const receiving: Receiving = {
+    groups: groups.filter((other) => other.key !== group.key && isSameStep(other, group)),
+    incidents: new Map(incidents.map((each) => [each.id, each])),
+    isSuppressed: (each) => suppressionOf(each) !== undefined,
+    now,
+  }
+  const held = suppressionOf(incident) ?? (sent === "nothing" ? bySameOutage(incident, receiving) : undefined)
   const route = rules.route[group.route]
   const muted = route === undefined ? undefined : mutedByTime(route, rules.time, now)
   const isAcknowledged = incident.acknowledged !== undefined

@@ -79,7 +79,12 @@ export function evidenceOf(
     const hasKeptRunning = known?.state === "alive" && cause === `i${known.incarnation}`
     return sender && hasKeptRunning ? nameOfNode(configuration, sender.node) : undefined
   }
-  return withProblems({ ...ofEvents, standing, accuserOf }, currentLists(watch, configuration), configuration)
+  const reports = Object.values(watch.reports ?? {})
+  const idleServices = reports
+    .flatMap(({ configured = [] }) => configured)
+    .filter((name) => !reports.some(({ services }) => services.includes(name)))
+  const other = { ...ofEvents, standing, accuserOf, idleServices }
+  return withProblems(other, currentLists(watch, configuration), configuration)
 }
 
 export function conditionStateOf(

@@ -103,7 +103,9 @@ export function handedOver(
     const targets = route(is)
     const added = targets.filter((target) => !isAmong(route(was), target))
     const own = [...groups.values()].filter(({ members }) => is.id in members)
-    const again = own.filter((group) => isAmong(added, group) && mustRingAgain(group, is, now))
+    // The end of an acknowledgement also concerns the receivers and escalation steps that both sites share.
+    const concerned = is.acknowledged && added.length > 0 ? targets : added
+    const again = own.filter((group) => isAmong(concerned, group) && mustRingAgain(group, is, now))
     const reopens = again.length > 0 || added.some((target) => is.acknowledged || !isAmong(own, target))
     if (again.length > 0) returned.set(symptom, again)
     if (reopens) incidents = new Map(incidents).set(symptom, reopened(is, again.length > 0, now))

@@ -52,6 +52,8 @@ export interface Evidence {
   readonly isEachEventNew?: true
   /** For `node-down`: its sender's name, if the lost node is a member and has not restarted. */
   readonly accuserOf?: (event: PlacedEvent) => string | undefined
+  /** Set at the witness: the configured services that no site reports as running. */
+  readonly idleServices?: readonly string[]
   readonly problems?: {
     /** By symptom. */
     readonly open: ReadonlyMap<string, ListedProblem>
@@ -63,6 +65,11 @@ export interface Evidence {
 }
 
 export const noEvidence: Evidence = { standing: () => "unknown", isOutdated: () => false }
+
+/** Whether the resolution of this kind of incident reads as "the service runs again". */
+export function meansNotRunning(kind: string): boolean {
+  return kind === "service-down" || kind === "service-failed"
+}
 
 /** Whether the same node reported a later end among `others` (`Evidence.isOutdated`). */
 export function isOutdatedBy(event: PlacedEvent, others: Iterable<PlacedEvent>): boolean {

@@ -255,7 +255,7 @@ function recurred(known: Incident, report: Beginning, now: WallTime): Incident {
     beganAt: known.phase === "resolved" ? beginningOf(event, now) : known.beganAt,
     eventAt: event.at,
     beginnings,
-    count: hasLasted || wasMistaken ? known.count : known.count + 1,
+    count: hasLasted || wasMistaken || wasNormal ? known.count : known.count + 1,
     awaitsReport: undefined,
     resolvedAt: undefined,
     isMissed: undefined,

@@ -22,9 +22,9 @@ export type IncidentPhase = "open" | "acknowledged" | "resolved"
 /**
  * Why an incident was resolved although no repair is known. `manual`: by an operator. `removed`: its subject
  * left the configuration. `expired`: a one-off event did not recur. `returned`: its condition came back, and
- * gets a new page. `rerouted`: the receiver was replaced.
+ * gets a new page. `rerouted`: the receiver was replaced. `idle`: its service is stopped or in maintenance.
  */
-export type Closure = "manual" | "removed" | "expired" | "returned" | "rerouted"
+export type Closure = "manual" | "removed" | "expired" | "returned" | "rerouted" | "idle"
 
 /** An incident as receivers see it. Its text comes from operators and nodes, so formats must escape it. */
 export interface NotifiedIncident {

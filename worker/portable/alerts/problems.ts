@@ -9,7 +9,13 @@
 import { type EventKind, knownEntry } from "../../../protocol/events/catalogue.ts"
 import { type NodeId, type SiteId, type WallTime, wallTime } from "../../../protocol/units.ts"
 import type { ProblemReport, ReportedProblem } from "../../../protocol/witness/reported-problems.ts"
-import type { Condition, ConditionState, Evidence, ListedProblem } from "./evidence.ts"
+import {
+  type Condition,
+  type ConditionState,
+  type Evidence,
+  type ListedProblem,
+  meansNotRunning,
+} from "./evidence.ts"
 import { flapWindowMs } from "./flapping.ts"
 import type { PlacedEvent } from "./incident.ts"
 import { conditionOf, symptomIn } from "./new-incident.ts"
@@ -67,10 +73,13 @@ function isStillDown({ kind, phase, endedAt }: Condition, listed: ListedProblem 
  * This is only for the witness, whose other evidence ends the incident as soon as a site runs the service.
  */
 function isInTransit({ kind, phase, subject }: Condition, lists: readonly ProblemList[]): boolean {
-  const isTransition = (problem: ReportedProblem): boolean =>
-    problem.kind === undefined ? subject === `service ${problem.subject}` : problem.kind === "mandate-lost"
-  if (kind !== "service-down" || phase !== "open") return false
-  return lists.some(({ report }) => report.open.some((problem) => !problem.planned && isTransition(problem)))
+  if (!meansNotRunning(kind) || phase !== "open") return false
+  return lists.some(({ report }) => report.open.some((problem) => mayKeepDown(problem, subject)))
+}
+
+function mayKeepDown({ kind, subject, planned }: ReportedProblem, service: string): boolean {
+  const isOwn = service === `service ${subject}` && (kind === undefined || meansNotRunning(kind))
+  return !planned && (isOwn || kind === "mandate-lost")
 }
 
 export function sourceOf({ site, node }: Pick<ProblemList, "site" | "node">): string {
@@ -151,7 +160,8 @@ function isLeftToEvents({ kind, listedBy, reported }: Condition, lists: readonly
 const listedWithinMs = 60_000
 
 /** Whether the lists prove the end of a condition that none of them names. */
-function isGone({ kind, labels, listedBy, reported, beginnings }: Condition, lists: readonly ProblemList[]) {
+function isGone(condition: Condition, lists: readonly ProblemList[]): boolean {
+  const { kind, subject, labels, listedBy, reported, beginnings } = condition
   // Without the list, for example after a downgrade, nothing else would ever end the incident.
   if (listedBy !== undefined)
     return lists.find((list) => sourceOf(list) === listedBy)?.report.complete ?? true
@@ -164,6 +174,8 @@ function isGone({ kind, labels, listedBy, reported, beginnings }: Condition, lis
   )
   // An older agent reports its own conditions by events only.
   const hasReporter = reported === undefined || reporter !== undefined
-  const isHealthy = ofSite.every(({ report }) => report.complete && report.open.length === 0)
+  const mayBeRelated = (problem: ReportedProblem): boolean =>
+    !meansNotRunning(kind) || mayKeepDown(problem, subject)
+  const isHealthy = ofSite.every(({ report }) => report.complete && !report.open.some(mayBeRelated))
   return isLater && hasReporter && isHealthy && ofSite.some(({ node }) => node === undefined)
 }

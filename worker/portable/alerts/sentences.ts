@@ -54,6 +54,7 @@ const recoveries: Readonly<Partial<Record<EventKind, string>>> = {
 const closures: Readonly<Record<Exclude<Closure, "rerouted">, string>> = {
   manual: "closed by an operator, repair not confirmed",
   removed: "closed after a removal from the configuration",
+  idle: "closed, but the service is not known to run",
   expired: "closed because it was not reported again",
   returned: "closed because it had recovered or moved; it is back, and pages again if it lasts",
 }

@@ -26,17 +26,25 @@ export function joined(group: Group | undefined, joining: Joining): readonly Gro
   const { key, target, incident } = joining
   if (group === undefined) return [newGroup(key, target, incident)]
   const members: Group["members"] = { ...group.members, [incident.id]: "nothing" }
-  if (group.toldAt === undefined) return [{ ...group, members, from: sharedStart(group, joining) }]
+  if (group.toldAt === undefined) return [{ ...group, members, ...sharedStart(group, joining) }]
   const from = wallTime(Math.max(target.from, quietUntil(group, group.toldAt, joining)))
   return separated({ ...group, members, from })
 }
 
-/** When a group that was not notified yet may send, once an incident has joined it. */
-function sharedStart({ from, lookAt, escalation }: Group, { target, now }: Joining): WallTime {
-  // Its other members are suppressed, so the new one gets its own wait.
-  if (from <= now && (lookAt === undefined || lookAt > now)) return target.from
+/** When a group that was not notified yet may send, and with which key, once an incident has joined it. */
+function sharedStart(
+  group: Group,
+  { target, incident, incidents, now }: Joining,
+): Pick<Group, "from" | "lead"> {
+  const { from, lead, lookAt, escalation, members } = group
+  const areOthersSuppressed = from <= now && (lookAt === undefined || lookAt > now)
+  const awaitsEscalation = Object.keys(members)
+    .flatMap((id) => incidents.get(id) ?? [])
+    .some(({ phase, isMissed, acknowledged }) => (phase === "open" || isMissed) && !acknowledged)
+  if (areOthersSuppressed || (escalation > 0 && !awaitsEscalation))
+    return { from: target.from, lead: incident.id }
   // The escalation of a planned incident starts late, which must not delay that of others.
-  return escalation > 0 ? wallTime(Math.min(from, target.from)) : from
+  return { from: escalation > 0 ? wallTime(Math.min(from, target.from)) : from, lead }
 }
 
 /** `group_interval` limits the pages of one outage. An outage that is over does not delay the next one. */

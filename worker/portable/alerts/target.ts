@@ -87,7 +87,8 @@ function allowed(url: URL, policy: TargetPolicy, objection: string | undefined):
   return err(`blocked: ${reason}${forbidden === undefined ? allowedByOption : ""}`)
 }
 
-const allowedByOption = "; a witness of your own accepts this with --allow-private-receivers"
+const allowedByOption =
+  "; on a witness of your own, add --allow-private-receivers to /etc/default/quorumbeat-witness and restart it"
 
 function notPublicHttp({ protocol, port }: URL): string | undefined {
   if (protocol !== "https:") return "only https is allowed"

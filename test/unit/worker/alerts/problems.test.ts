@@ -1,11 +1,13 @@
 import { describe, expect, it } from "vitest"
 import { incarnation, nodeId, siteId } from "../../../../protocol/units.ts"
 import type { ProblemReport, ReportedProblem } from "../../../../protocol/witness/reported-problems.ts"
+import { explain } from "../../../../worker/alert-service/overview.ts"
 import { noEvidence } from "../../../../worker/portable/alerts/evidence.ts"
 import { isFlapping } from "../../../../worker/portable/alerts/flapping.ts"
 import { resolvedBy } from "../../../../worker/portable/alerts/incidents.ts"
 import { withProblems } from "../../../../worker/portable/alerts/problems.ts"
 import { isContradicted, withIncident } from "../../../../worker/portable/alerts/router.ts"
+import { sentenceOf } from "../../../../worker/portable/alerts/sentences.ts"
 import { circumstances, Router, receiverToml, signal } from "./alert-builder.ts"
 
 const site = siteId("north")
@@ -73,25 +75,49 @@ describe("[A23] incidents agree with the list of problems", () => {
     },
   )
 
-  describe.each([
-    ["no site holds its ticket", problem("mandate-lost", "main/north", { lasting: false })],
-    ["it is starting", problem(undefined, "web", { lasting: false })],
-  ])("a service stays down while %s", (_, transition) => {
-    it.each(["runs", "is stopped by an operator"])("until it %s", (end) => {
+  describe.each(["service-down", "service-failed"])("at the witness, %s", (kind) => {
+    function post(router: Router, open: ReportedProblem[], isRunning = false): Router {
+      const report = { open, complete: true, outages: [], impact: "" }
+      const lists = [{ site, report, at: router.now, changedAt: router.now }]
+      const standing = () => (isRunning ? "ended" : "unknown")
+      const idleServices = isRunning ? [] : ["web"]
+      const evidence = withProblems(
+        { ...noEvidence, standing, idleServices, isEachEventNew: true },
+        lists,
+        places,
+      )
+      router.circumstances = { ...router.circumstances, evidence }
+      return router.take()
+    }
+
+    describe.each([
+      ["no site holds its ticket", problem("mandate-lost", "main/north", { lasting: false })],
+      ["it is starting", problem(undefined, "web", { lasting: false })],
+      ["it waits for a retry", problem("service-down", "web", { lasting: false })],
+    ])("lasts while %s", (_, transition) => {
+      it.each([
+        ["runs", /^service web is no longer/],
+        ["is stopped by an operator", /^closed, but the service is not known to run/],
+      ])("until it %s", (end, words) => {
+        const router = new Router()
+        post(router, [problem(kind, "web")]).wait(60)
+        post(router, [transition]).wait(120)
+        expect(sent(router)).toEqual([`trigger ${kind}`])
+        post(
+          router,
+          [problem(undefined, "web", { planned: end !== "runs", lasting: false })],
+          end === "runs",
+        ).wait(31)
+        expect(sent(router)).toEqual([`trigger ${kind}`, `resolve ${kind}`])
+        expect(router.sent.map(({ incidents }) => sentenceOf(incidents[0]))[1]).toMatch(words)
+      })
+    })
+
+    it("ends after an operator's stop, although another service has a problem", () => {
       const router = new Router()
-      const post = (open: ReportedProblem[], isRunning = false): Router => {
-        const report = { open, complete: true, outages: [], impact: "" }
-        const lists = [{ site, report, at: router.now, changedAt: router.now }]
-        const standing = () => (isRunning ? "ended" : "unknown")
-        const evidence = withProblems({ ...noEvidence, standing, isEachEventNew: true }, lists, places)
-        router.circumstances = { ...router.circumstances, evidence }
-        return router.take()
-      }
-      post([problem("service-down", "web")]).wait(60)
-      post([transition]).wait(120)
-      expect(sent(router)).toEqual(["trigger service-down"])
-      post([{ ...transition, planned: end !== "runs" }], end === "runs").wait(31)
-      expect(sent(router)).toEqual(["trigger service-down", "resolve service-down"])
+      router.take(web(kind)).wait(61)
+      post(router, [problem("service-down", "db")]).wait(31)
+      expect(router.state.incidents.get(`${kind} service web`)?.phase).toBe("resolved")
     })
   })
 
@@ -296,6 +322,18 @@ describe("[A25] one outage pages a receiver once", () => {
     expect(router.incident("node-down").notes.at(-1)?.text).toBe(reason)
   })
 
+  it("the explanation of an unsent incident names the page that covers it", () => {
+    const router = new Router()
+    router.take(web("service-failed"), web("service-down")).wait(600)
+    const { incidents, groups } = router.state
+    const known = { incidents: [...incidents.values()], groups: [...groups.values()], notifications: [] }
+    expect(
+      explain(router.incident("service-down"), { ...router.circumstances, ...known, now: router.now }),
+    ).toMatchObject({
+      now: [{ text: expect.stringMatching(/^part of the same outage as .*web has failed/) }],
+    })
+  })
+
   it("a blackout shares its page with a node that stays away, and delays no later page", () => {
     const router = new Router()
     router.take(a1("node-down"), signal("site-restarted", site, { site })).wait(20)
@@ -358,4 +396,5 @@ it.each([
   }
   router.take(web("service-alone")).wait(40)
   expect(isFlapping(router.incident("service-alone"), router.now)).toBe(flaps)
+  expect(router.incident("service-alone").count).toBe(flaps ? 3 : 1)
 })

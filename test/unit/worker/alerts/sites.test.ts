@@ -12,6 +12,9 @@ const pager = receiverToml("pager")
 const routes = ["north", "south"]
   .map((site) => `[[route]]\nmatch = ['site="${site}"']\nreceivers = ["${site}"]\n${receiverToml(site)}`)
   .join("")
+const steps = '[[escalation]]\nname = "boss"\n[[escalation.step]]\nafter = "5m"\nreceivers = ["boss"]\n'
+const withBoss =
+  routes.replaceAll(/receivers = .*/g, '$&\nescalation = "boss"') + steps + receiverToml("boss")
 const workAtNorth: Silence = {
   id: "s1",
   kind: "maintenance",
@@ -99,9 +102,7 @@ describe.each(["service-down", "service-failed", "service-lapsed", "service-bloc
   it.each([true, false])(
     "restarts an escalation that both sites share only if acknowledged (%s)",
     (isAcknowledged) => {
-      const steps = '[[escalation]]\nname = "boss"\n[[escalation.step]]\nafter = "5m"\nreceivers = ["boss"]\n'
-      const toml = routes.replaceAll(/receivers = .*/g, '$&\nescalation = "boss"')
-      const router = new Router(circumstances(toml + steps + receiverToml("boss")))
+      const router = new Router(circumstances(withBoss))
       router.take(at("north")).wait(60)
       if (isAcknowledged) acknowledge(router).wait(600)
       router.take(at("south")).wait(isAcknowledged ? 290 : 230)
@@ -111,16 +112,33 @@ describe.each(["service-down", "service-failed", "service-lapsed", "service-bloc
     },
   )
 
+  it("escalates again after a move, if it was acknowledged after its first escalation", () => {
+    const router = new Router(circumstances(withBoss))
+    router.take(at("north")).wait(400)
+    acknowledge(router).take(at("south")).wait(290)
+    expect(pages(router)).toEqual(["north north", "boss north", "south south"])
+    router.wait(20)
+    expect(pages(router).at(-1)).toBe("boss south")
+  })
+
+  it("gives neither its escalation's deadline nor its key to a later outage", () => {
+    const router = new Router(circumstances(withBoss))
+    acknowledge(router.take(at("north"))).wait(200)
+    router.take(signal(kind, "valve", { site: "north" })).wait(290)
+    expect(router.sent.map(({ receiver }) => receiver)).toEqual(["north"])
+    router.wait(20)
+    expect(router.sent.map(({ receiver }) => receiver)).toEqual(["north", "boss"])
+    const valve = router.state.incidents.get(`${kind} service valve`)
+    for (const { dedupKey } of router.sent) expect(dedupKey).toContain(valve?.id)
+  })
+
   it("escalates although it keeps changing sites, if nobody acknowledges it", () => {
-    const steps = '[[escalation]]\nname = "boss"\n[[escalation.step]]\nafter = "5m"\nreceivers = ["boss"]\n'
-    const toml = routes.replaceAll(/receivers = .*/g, '$&\nescalation = "boss"')
-    const router = new Router(circumstances(toml + steps + receiverToml("boss")))
+    const router = new Router(circumstances(withBoss))
     for (let round = 0; round < 6; round += 1) router.take(at(round % 2 ? "south" : "north")).wait(55)
     expect(pages(router).at(-1)).toBe("boss south")
   })
 
   it("escalates at the second site only after that team has had its time", () => {
-    const steps = '[[escalation]]\nname = "boss"\n[[escalation.step]]\nafter = "5m"\nreceivers = ["boss"]\n'
     const toml = routes.replace('receivers = ["south"]', '$&\nescalation = "boss"')
     const router = new Router(circumstances(toml + steps + receiverToml("boss")))
     router.take(at("north")).wait(600)
