@@ -5,6 +5,7 @@
 
 import { entryOfKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
+import { meansNotRunning } from "./evidence.ts"
 import { recoveryTime, withBeginning } from "./flapping.ts"
 import type { Group, RoutingContext } from "./groups.ts"
 import { type Incident, type Incidents, isMomentary, noted, type PlacedEvent, symptomOf } from "./incident.ts"
@@ -52,6 +53,32 @@ export function withListedSites(
     next = new Map(next).set(symptom, { ...known, labels, detail: event.detail })
   }
   return next
+}
+
+/** A service that has failed and is down has one outage, so its two incidents move together. */
+export function withTwinsMoved(
+  before: Incidents,
+  after: Incidents,
+  { silences }: RoutingContext,
+  now: WallTime,
+): Incidents {
+  let next = after
+  for (const [symptom, is] of after) {
+    const twin = twinOf(is, after)
+    const { site } = is.labels
+    const from = before.get(symptom)?.labels.site ?? site
+    if (from === site || !isActive(is) || twin?.labels.site !== from) continue
+    const labels = { ...twin.labels, site }
+    if (!bySilence(labels, silences, now))
+      next = new Map(next).set(symptomOf(twin.kind, twin.subject), { ...twin, labels, detail: is.detail })
+  }
+  return next
+}
+
+function twinOf({ kind, subject }: Incident, all: Incidents): Incident | undefined {
+  if (!meansNotRunning(kind)) return undefined
+  const twin = all.get(symptomOf(kind === "service-down" ? "service-failed" : "service-down", subject))
+  return isActive(twin) ? twin : undefined
 }
 
 function isActive(incident: Incident | undefined): incident is Incident {
@@ -106,10 +133,12 @@ export function handedOver(
     // The end of an acknowledgement also concerns the receivers and escalation steps that both sites share.
     const concerned = is.acknowledged && added.length > 0 ? targets : added
     const again = own.filter((group) => isAmong(concerned, group) && mustRingAgain(group, is, now))
-    const reopens = again.length > 0 || added.some((target) => is.acknowledged || !isAmong(own, target))
+    const isAcknowledged = is.acknowledged ?? twinOf(is, after)?.acknowledged
+    const reopens = again.length > 0 || added.some((target) => isAcknowledged || !isAmong(own, target))
     if (again.length > 0) returned.set(symptom, again)
     if (reopens) incidents = new Map(incidents).set(symptom, reopened(is, again.length > 0, now))
-    if (!was.acknowledged && !bySilence(was.labels, silences, now)) continue
+    const wasAcknowledged = was.acknowledged ?? twinOf(was, before.incidents)?.acknowledged
+    if (!wasAcknowledged && !bySilence(was.labels, silences, now)) continue
     const isObsolete = (group: Group): boolean =>
       !isAmong(targets, group) || (reopens && group.escalation > 0)
     for (const group of own.filter((each) => each.toldAt === undefined && isObsolete(each)))

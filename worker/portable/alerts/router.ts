@@ -5,7 +5,14 @@
  */
 
 import { earliest, type WallTime } from "../../../protocol/units.ts"
-import { fromUnsilencedEnd, handedOver, type Returns, withListedSites, withSiteOf } from "./between-sites.ts"
+import {
+  fromUnsilencedEnd,
+  handedOver,
+  type Returns,
+  withListedSites,
+  withSiteOf,
+  withTwinsMoved,
+} from "./between-sites.ts"
 import { afterPages, nextLasting, withBriefOutages, withEarlierPages } from "./brief.ts"
 import { type Evidence, noEvidence } from "./evidence.ts"
 import {
@@ -90,6 +97,7 @@ export function advance(
     incidents = withWan(takeSignal(incidents, { event, cluster }, judgement, now), { event, cluster })
   incidents = withListings(withListedSites(correct(incidents), circumstances, now), judgement)
   incidents = withBriefOutages(incidents, [...state.groups.values()], judgement.rules, now)
+  incidents = withTwinsMoved(state.incidents, incidents, circumstances, now)
   const moved = handedOver(state, incidents, circumstances, now)
   return settleWithRelapses({ ...state, groups: moved.groups }, moved, { circumstances, judgement }, now)
 }

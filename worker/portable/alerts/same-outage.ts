@@ -70,7 +70,8 @@ export function bySameOutage(incident: Incident, receiving: Receiving): Suppress
       const other = incidents.get(id)
       if (other === undefined || reported === "explained" || !covers(other, incident, now)) continue
       const reason = `part of the same outage as ${id.slice(0, 8)}: ${other.title}`
-      if (reported !== "nothing") {
+      // Nobody acknowledges an incident that had no page, so the other's acknowledgement counts for it.
+      if (reported !== "nothing" || (group.escalation > 0 && other.acknowledged)) {
         const isEnding = !isPast(incident) && other.phase === "clearing"
         return { reason, until: isEnding ? wallTime((other.endedAt ?? now) + endsWithinMs) : undefined }
       }

@@ -236,6 +236,37 @@ describe.each(["service-down", "service-failed", "service-lapsed", "service-bloc
   })
 })
 
+describe.each([
+  ["service-failed", "service-down"],
+  ["service-down", "service-failed"],
+])("[A25] %s and then %s", (first, second) => {
+  function reportedAt(site: string, router = new Router(circumstances(withBoss))): Router {
+    router.take(signal(first, "pump", { site })).wait(8)
+    router.take(signal(second, "pump", { site })).wait(60)
+    return router
+  }
+
+  it("do not escalate after the acknowledgement of their one page, until they move", () => {
+    const router = reportedAt("north")
+    const { state, now } = router
+    const { id } = router.incident(first)
+    router.apply(
+      withIncident(state, (each) => acknowledged(each, "operator", now), id, router.circumstances, now),
+    )
+    router.wait(600)
+    expect(pages(router)).toEqual(["north north"])
+    reportedAt("south", router).wait(220)
+    expect(pages(router)).toEqual(["north north", "south south"])
+    router.wait(30)
+    expect(pages(router)).toEqual(["north north", "south south", "boss south"])
+  })
+
+  it("give one page for each move", () => {
+    const router = reportedAt("north", reportedAt("south", reportedAt("north")))
+    expect(pages(router)).toEqual(["north north", "south south", "north north"])
+  })
+})
+
 it("[A6] a resolved incident recurs with the severity that the rules give it now", () => {
   const down = () => signal("node-down", "a1", { site: "north", node: "a1" })
   const route = `[[route]]\nmatch = ['severity="critical"']\nreceivers = ["pager"]\n${pager}`
