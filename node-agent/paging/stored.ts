@@ -29,7 +29,7 @@ const fileSchema = v.object({
   references: v.array(v.tuple([v.string(), v.string()])),
 })
 
-/** What has not been delivered is left out, because the status raises it again if it lasts. */
+/** A first notification that has not been delivered is kept only as a shared page (SPEC A31.3). */
 export function storedPages(
   { alerts, announced, references, outbox, pages }: Pager,
   cluster: string,

@@ -27,6 +27,8 @@ export interface PageWatch {
 const relayAfterMs = 22_000
 const turnMs = 5_000
 const clearMs = 30_000
+/** A new agent takes the witness for reachable until it has tried it. */
+const witnessTriedWithinMs = 60_000
 /** Longer than any resolution is retried. */
 const abandonedAfterMs = 4 * 86_400_000
 
@@ -62,10 +64,12 @@ function relay(
     return [withPage(pager, { ...page, stage: "resolved" }), watch]
   if ([...pager.outbox.pending.values()].some((queued) => queued.notification.page?.id === id))
     return [pager, watch]
-  // The sender has dropped it from its queue, or the witness takes over.
-  if (stage === "queued" && (sender === self || (pager.mode === "reachable" && !members.includes(sender))))
-    return [withPage(pager, { ...page, stage: "withdrawn" }), watch]
   const [receiver] = [...destinations].find(([, destination]) => destination === page.destination) ?? []
+  const isResumed = receiver !== undefined && !watch.wasRelayed && wasLostInRestart(page, pager, now)
+  const isDropped = sender === self && !isResumed
+  // The sender has dropped it from its queue, or the witness takes over.
+  if (stage === "queued" && (isDropped || (pager.mode === "reachable" && !members.includes(sender))))
+    return [withPage(pager, { ...page, stage: "withdrawn" }), watch]
   const turn = members.filter((name) => name !== sender).indexOf(self)
   const isDue = now - watch.since >= relayAfterMs + turn * turnMs && !watch.wasRelayed
   if (receiver === undefined || !isDue || (stage === "queued" && pager.mode === "reachable"))
@@ -75,6 +79,11 @@ function relay(
     { ...pager, outbox },
     { ...watch, wasRelayed: true },
   ]
+}
+
+/** A restart empties the sender's queue. Unless the witness takes over, the sender relays its own page. */
+function wasLostInRestart({ queued_ms }: SharedPage, { mode, startedAt }: Pager, now: WallTime): boolean {
+  return queued_ms < startedAt && (mode !== "reachable" || now - startedAt < witnessTriedWithinMs)
 }
 
 /** A late resolution would close the next page with the same key. */

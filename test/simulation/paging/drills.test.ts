@@ -14,6 +14,7 @@ test.each([
   [1798801473, "the witness's return ended an outage whose events and direct pages were lost"],
   [1798884753, "the witness never reopened the incident of a lost uplink that restarts had ended"],
   [1798885048, "frames that had overtaken a link's first probe counted as lost, and kept the link suspect"],
+  [1798949279, "a restart withdrew an undelivered page, and the outage ended before it was raised again"],
 ])("[A23] seed %i: %s", (seed) => {
   const { violations, notifications } = runDrill({ seed })
   expect(violations).toEqual([])

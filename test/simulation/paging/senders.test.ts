@@ -117,6 +117,31 @@ test("[A31] a sender that restarts just after its page is not repeated", () => {
   expectOnce(cluster, "node-down node n3")
 })
 
+test.each([
+  ["1x3", 0],
+  ["1x3", 150],
+  ["trio", 0],
+  ["trio", 150],
+] as const)(
+  "[A31] an undelivered page of %s survives restarts, with the repair %i s later",
+  (layout, seconds) => {
+    const cluster = started(layout)
+    cluster.world.witness.up = false
+    cluster.run(80)
+    for (const id of [1, 2]) cluster.receiver.blocked.add(`node ${id}`)
+    cluster.world.powerOff(3)
+    cluster.run(25)
+    cluster.world.kill(1, 2)
+    cluster.receiver.blocked.clear()
+    for (const id of [1, 2]) cluster.world.start(id)
+    cluster.run(seconds)
+    cluster.world.start(3)
+    cluster.run(150)
+    cluster.world.witness.up = true
+    expectOnce(cluster, "node-down node n3")
+  },
+)
+
 test.each(["node-down", "restart-blocked"])("[A31] a neighbour delivers a blocked node's %s", (kind) => {
   const cluster = started("1x3")
   cluster.receiver.blocked.add("node 1")
