@@ -21,6 +21,12 @@ export function isOwnEnd({ announced }: Pager, notification: Notification): bool
   )
 }
 
+/** Whether this node delivers a notification even if the witness is reachable (SPEC A14.3, A31.5). */
+export function staysHere(pager: Pager, notification: Notification): boolean {
+  const isAdopted = isRelayed(notification) && pager.watches.get(notification.dedupKey)?.wasAdopted === true
+  return isAdopted || isOwnEnd(pager, notification)
+}
+
 export function remembered(pager: Pager, notification: Notification): Pager {
   if (notification.copy !== undefined) return pager
   const key = conversationOf(notification)

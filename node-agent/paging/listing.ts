@@ -25,6 +25,8 @@ export interface DirectListing extends DirectProblems {
   readonly incarnation: number
   /** The links to other nodes that are up and not suspect. */
   readonly soundLinks: readonly string[]
+  /** The services that run neither at this site nor at another one, as far as this node knows. */
+  readonly idleServices: readonly string[]
   readonly site: SiteId
   readonly places: Places
 }
@@ -35,9 +37,13 @@ export function evidenceOf(
   now: WallTime,
 ): Evidence {
   if (listing === undefined) return noEvidence
-  const { node, site, places, [which]: report } = listing
+  const { node, site, places, idleServices, [which]: report } = listing
   const list = { site, report, at: now, changedAt: now }
-  const own: Evidence = { ...noEvidence, standing: (condition) => ownConditionState(condition, listing) }
+  const own: Evidence = {
+    ...noEvidence,
+    idleServices,
+    standing: (condition) => ownConditionState(condition, listing),
+  }
   const evidence = withProblems(own, [list, { ...list, node, report: ownPart(report) }], places)
   // Unlike the witness's, this list is always current, so no event can end what it names.
   const standing: Evidence["standing"] = (condition) =>

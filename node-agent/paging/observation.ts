@@ -9,6 +9,7 @@ import { newEvent } from "../../worker/portable/alerts/new-event.ts"
 import { ofNode, placed } from "../../worker/portable/alerts/places.ts"
 import { mayLackPreferred } from "../core/step/obstacle.ts"
 import type { NodeStatus } from "../status/report/status.ts"
+import { whereaboutsIn } from "../status/verdict/whereabouts.ts"
 import type { DirectProblems } from "./listing.ts"
 import { leavesWitnessToPeer } from "./lost-witness.ts"
 import type { Observation } from "./pager.ts"
@@ -42,6 +43,9 @@ export function observationOf(
           site,
           places,
           soundLinks: soundLinksIn(status),
+          idleServices: namesOf(
+            whereaboutsIn(status).filter(({ runs }) => runs !== "here" && runs !== "elsewhere"),
+          ),
         },
       }),
   }

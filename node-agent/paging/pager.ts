@@ -48,7 +48,15 @@ import {
   noAlerts,
   reroute,
 } from "../../worker/portable/alerts/router.ts"
-import { isOwnEnd, isRelayed, referenced, remembered, withDelivery, without } from "./conversations.ts"
+import {
+  isOwnEnd,
+  isRelayed,
+  referenced,
+  remembered,
+  staysHere,
+  withDelivery,
+  without,
+} from "./conversations.ts"
 import { type DirectListing, evidenceOf } from "./listing.ts"
 import { withLaterWitnessPage } from "./lost-witness.ts"
 import type { SharedPage } from "./shared/pages.ts"
@@ -306,7 +314,7 @@ export function settled(
   if (outcome.kind === "delivered")
     return { pager: remembered(withDelivery(pager, notification, now), notification), ending: "told" }
   if (!pager.outbox.pending.has(id)) return { pager, ending: "given-up" }
-  if (pager.mode !== "reachable" || isOwnEnd(pager, notification)) return { pager, ending: "again" }
+  if (pager.mode !== "reachable" || staysHere(pager, notification)) return { pager, ending: "again" }
   // The witness came back meanwhile, so the notification is left to it.
   return { pager: { ...pager, outbox: without(pager.outbox, [id]) }, ending: "not-told" }
 }
@@ -421,7 +429,7 @@ function handedOver(pager: Pager, cluster: string): Pager {
   const { incidents, groups } = pager.alerts
   const sending = [...pager.outbox.underWay.values()].map(({ id }) => id)
   const pending = [...pager.outbox.pending].filter(([id, { notification }]) => {
-    return sending.includes(id) || isOwnEnd(pager, notification)
+    return sending.includes(id) || staysHere(pager, notification)
   })
   const waiting = pending.map(([, { notification }]) => conversationOf(notification))
   const own = new Set([...pager.announced.keys(), ...waiting])

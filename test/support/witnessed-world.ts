@@ -10,6 +10,7 @@ import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { type WallTime, wallTime } from "../../protocol/units.ts"
 import { newRecord } from "../../worker/cluster/record.ts"
 import { type Incident, isMomentary } from "../../worker/portable/alerts/incident.ts"
+import type { Notification } from "../../worker/portable/alerts/notification.ts"
 import { type AgentSetting, PagingAgent } from "../simulation/paging/agent.ts"
 import { describePage, SimulatedReceiver } from "../simulation/paging/receiver.ts"
 import { PagingWitness } from "../simulation/paging/witness.ts"
@@ -115,6 +116,12 @@ export class WitnessedWorld {
   /** What the receiver got. */
   get told(): readonly string[] {
     return this.receiver.received.map(describePage)
+  }
+
+  /** The pages that the running nodes have queued, and that none has delivered. */
+  get undelivered(): readonly Notification[] {
+    const pages = this.#running.flatMap(({ pager }) => pager.pages)
+    return pages.flatMap(({ stage, notification }) => (stage === "queued" && notification) || [])
   }
 
   get violations(): readonly string[] {

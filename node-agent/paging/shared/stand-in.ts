@@ -2,11 +2,13 @@
  * Finishes the pages that their sender cannot (SPEC A31). Pure. The members take turns to deliver what stays
  * undelivered, and end the page of a lost sender when their own status shows that the problem is over.
  */
-import { knownKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
+import { isAboutIdleService, meansNotRunning } from "../../../worker/portable/alerts/evidence.ts"
 import { symptomOf } from "../../../worker/portable/alerts/incident.ts"
 import type { Notification, NotifiedIncident } from "../../../worker/portable/alerts/notification.ts"
 import { post } from "../../../worker/portable/alerts/outbox/outbox.ts"
+import { mayKeepDown } from "../../../worker/portable/alerts/problems.ts"
+import { kindsThatCover } from "../../../worker/portable/alerts/same-outage.ts"
 import { isRelayed, withPage } from "../conversations.ts"
 import { type DirectListing, evidenceOf } from "../listing.ts"
 import type { Pager } from "../pager.ts"
@@ -19,6 +21,8 @@ export interface PageWatch {
   /** Since when its notification has waited. For an open page: since when its problems have been gone. */
   readonly since: WallTime
   readonly wasRelayed?: boolean
+  /** This node keeps trying to deliver it, even if the witness is reachable. */
+  readonly wasAdopted?: boolean
   /** This node's status has shown the problem, so its absence means a repair. */
   readonly wasListed?: boolean
 }
@@ -27,8 +31,8 @@ export interface PageWatch {
 const relayAfterMs = 22_000
 const turnMs = 5_000
 const clearMs = 30_000
-/** A new agent takes the witness for reachable until it has tried it. */
-const witnessTriedWithinMs = 60_000
+/** Within this time of its return or of an agent's start, the witness has paged the problems that last. */
+const witnessPagesWithinMs = 120_000
 /** Longer than any resolution is retried. */
 const abandonedAfterMs = 4 * 86_400_000
 
@@ -47,7 +51,7 @@ export function standIn(before: Pager, membership: Membership, listing: DirectLi
     const [next, watched] =
       stage === "open"
         ? endIfOver([pager, watch], page, membership, listing)
-        : relay([pager, watch], page, membership)
+        : relay([pager, watch], page, membership, listing)
     pager = next
     watches.set(id, watched)
   }
@@ -57,33 +61,88 @@ export function standIn(before: Pager, membership: Membership, listing: DirectLi
 function relay(
   [pager, watch]: Step,
   page: Unfinished,
-  { self, members, destinations, now }: Membership,
+  membership: Membership,
+  listing: DirectListing | undefined,
 ): Step {
-  const { id, key, stage, sender, notification } = page
+  const { self, members, destinations, now } = membership
+  const { id, stage, sender } = page
   if (stage === "ended" && (isReopened(page, pager.pages) || now - watch.since > abandonedAfterMs))
     return [withPage(pager, { ...page, stage: "resolved" }), watch]
   if ([...pager.outbox.pending.values()].some((queued) => queued.notification.page?.id === id))
     return [pager, watch]
   const [receiver] = [...destinations].find(([, destination]) => destination === page.destination) ?? []
-  const isResumed = receiver !== undefined && !watch.wasRelayed && wasLostInRestart(page, pager, now)
-  const isDropped = sender === self && !isResumed
+  if (receiver !== undefined && !watch.wasAdopted && isOrphan(page, pager, members))
+    return adopt([pager, watch], page, { ...membership, receiver }, listing)
   // The sender has dropped it from its queue, or the witness takes over.
-  if (stage === "queued" && (isDropped || (pager.mode === "reachable" && !members.includes(sender))))
+  if (stage === "queued" && (sender === self || (pager.mode === "reachable" && !members.includes(sender))))
     return [withPage(pager, { ...page, stage: "withdrawn" }), watch]
-  const turn = members.filter((name) => name !== sender).indexOf(self)
-  const isDue = now - watch.since >= relayAfterMs + turn * turnMs && !watch.wasRelayed
-  if (receiver === undefined || !isDue || (stage === "queued" && pager.mode === "reachable"))
+  const isLeftToWitness = stage === "queued" && pager.mode === "reachable"
+  if (receiver === undefined || watch.wasRelayed || isLeftToWitness || !isTurn(watch, page, membership))
     return [pager, watch]
-  const { outbox } = post(pager.outbox, { ...notification, receiver, dedupKey: id, page: { id, key } }, now)
-  return [
-    { ...pager, outbox },
-    { ...watch, wasRelayed: true },
-  ]
+  return [withRelayed(pager, page, receiver, now), { ...watch, wasRelayed: true }]
 }
 
-/** A restart empties the sender's queue. Unless the witness takes over, the sender relays its own page. */
-function wasLostInRestart({ queued_ms }: SharedPage, { mode, startedAt }: Pager, now: WallTime): boolean {
-  return queued_ms < startedAt && (mode !== "reachable" || now - startedAt < witnessTriedWithinMs)
+function isTurn({ since }: PageWatch, { sender }: SharedPage, { self, members, now }: Membership): boolean {
+  const turn = members.filter((name) => name !== sender).indexOf(self)
+  return now - since >= relayAfterMs + turn * turnMs
+}
+
+function withRelayed(pager: Pager, page: Unfinished, receiver: string, now: WallTime): Pager {
+  const { id, key, notification } = page
+  const { outbox } = post(pager.outbox, { ...notification, receiver, dedupKey: id, page: { id, key } }, now)
+  return { ...pager, outbox }
+}
+
+/**
+ * Whether the page is undelivered, and its events may have been lost with an agent before the witness got
+ * them. That does not matter for a cut uplink, which the witness notices by itself.
+ */
+function isOrphan(page: Unfinished, { startedAt }: Pager, members: readonly string[]): boolean {
+  const { stage, sender, queued_ms, notification } = page
+  const isCut = cutKeyOf(notification, sender) !== undefined
+  return stage === "queued" && !isCut && (queued_ms < startedAt || !members.includes(sender))
+}
+
+/** Sends an orphan, unless its problems last long enough for the witness to page them (SPEC A31.5). */
+function adopt(
+  [pager, watch]: Step,
+  page: Unfinished,
+  membership: Membership & { readonly receiver: string },
+  listing: DirectListing | undefined,
+): Step {
+  const { members, receiver, now } = membership
+  const isOver = listing !== undefined && hasEnded(page, listing, members, now)
+  if (pager.mode === "reachable" && !isOver) {
+    if (isPagedByWitness(page, listing, now)) return [withPage(pager, { ...page, stage: "withdrawn" }), watch]
+    if (now - pager.awayAt < witnessPagesWithinMs) return [pager, { ...watch, since: now }]
+  }
+  if (!isTurn(watch, page, membership)) return [pager, watch]
+  const notification = isOver ? asOver(page.notification, listing) : page.notification
+  const next = withRelayed(pager, { ...page, notification }, receiver, now)
+  return [next, { ...watch, wasRelayed: true, wasAdopted: true }]
+}
+
+/** Whether a reachable witness has had the page's problems in its list for long enough to page them. */
+function isPagedByWitness(
+  { notification }: Unfinished,
+  listing: DirectListing | undefined,
+  now: WallTime,
+): boolean {
+  const listed = evidenceOf(listing, "atWitness", now).problems?.open
+  return notification.incidents.every(({ kind, subject }) =>
+    [kind, ...kindsThatCover(kind)].some((other) => listed?.get(symptomOf(other, subject))?.isLasting),
+  )
+}
+
+/** Words a late page for the present. Every member's status would show a lost node or a down service. */
+function asOver(notification: Notification, { toPage }: DirectListing): Notification {
+  const over = (incident: NotifiedIncident): NotifiedIncident => {
+    const isProven = incident.kind === "node-down" || meansNotRunning(incident.kind)
+    const current = { ...incident, impact: toPage.impact || undefined }
+    return isProven ? { ...current, isClearing: true, remedy: undefined } : current
+  }
+  const [lead, ...others] = notification.incidents
+  return { ...notification, incidents: [over(lead), ...others.map(over)] }
 }
 
 /** A late resolution would close the next page with the same key. */
@@ -105,27 +164,40 @@ function endIfOver(
 ): Step {
   if (listing === undefined) return [pager, { ...before, since: now }]
   const { notification, sender } = page
-  const listed = evidenceOf(listing, "toPage", now).problems?.open
-  const isListed = notification.incidents.some(
-    ({ kind, subject }) =>
-      listed?.has(symptomOf(kind, subject)) ||
-      // During each retry, a service that is down is listed as failed instead.
-      (knownKind(kind) === "service-down" && listed?.has(symptomOf("service-failed", subject))),
-  )
   const isCut = cutKeyOf(notification, sender) !== undefined
-  const watch = { ...before, wasListed: before.wasListed || isListed || isCut }
-  const absent = listing.places.nodes.filter(
-    ({ site, name = "" }) => site === listing.site && !members.includes(name),
-  )
-  const isUnknown = notification.incidents.some(
-    ({ node, isOneOff, isClearing }) => !isOneOff && !isClearing && absent.some(({ name }) => name === node),
-  )
-  const isOver = isCut ? pager.mode === "reachable" : listing.toPage.complete && !isListed && !isUnknown
+  const watch = { ...before, wasListed: before.wasListed || isListed(page, listing, now) || isCut }
+  const isOver = isCut ? pager.mode === "reachable" : hasEnded(page, listing, members, now)
   const hasSender = sender === self ? isFollowed(pager, page) : members.includes(sender)
   if (hasSender || !isOver) return [pager, { ...watch, since: now }]
   if (now - watch.since < clearMs) return [pager, watch]
   const resolution = resolutionOf(page, watch, listing, now)
   return [withPage(pager, { ...page, stage: "ended", until_ms: now, notification: resolution }), watch]
+}
+
+function hasEnded(
+  page: Unfinished,
+  listing: DirectListing,
+  members: readonly string[],
+  now: WallTime,
+): boolean {
+  const absent = listing.places.nodes.filter(
+    ({ site, name = "" }) => site === listing.site && !members.includes(name),
+  )
+  const isUnknown = page.notification.incidents.some(
+    ({ node, isOneOff, isClearing }) => !isOneOff && !isClearing && absent.some(({ name }) => name === node),
+  )
+  return listing.toPage.complete && !isListed(page, listing, now) && !isUnknown
+}
+
+function isListed({ notification }: Unfinished, listing: DirectListing, now: WallTime): boolean {
+  const listed = evidenceOf(listing, "toPage", now).problems?.open
+  return notification.incidents.some(
+    (incident) =>
+      listed?.has(symptomOf(incident.kind, incident.subject)) ||
+      // A service that does not run is listed in turn as failed, as down and as starting.
+      (isAboutIdleService(incident, listing) &&
+        listing.toPage.open.some((problem) => mayKeepDown(problem, incident.subject))),
+  )
 }
 
 /** A sender forgets its page if it restarts before the delivery, or loses its disk. */
@@ -137,13 +209,15 @@ function isFollowed({ announced, outbox }: Pager, { id }: SharedPage): boolean {
 function resolutionOf(
   { id, notification }: Unfinished,
   { wasListed }: PageWatch,
-  { places, toPage }: DirectListing,
+  listing: DirectListing,
   now: WallTime,
 ): Notification {
+  const { places, toPage } = listing
   const resolved = ({ isClearing, ...incident }: NotifiedIncident): NotifiedIncident => {
     const isRemoved = incident.node !== undefined && !places.nodes.some(({ name }) => name === incident.node)
     const unconfirmed = wasListed || isClearing ? undefined : "expired"
-    const closure = isRemoved ? "removed" : unconfirmed
+    const ending = isAboutIdleService(incident, listing) ? "idle" : unconfirmed
+    const closure = isRemoved ? "removed" : ending
     return { ...incident, phase: "resolved", resolvedAt: now, closure, impact: toPage.impact || undefined }
   }
   const [lead, ...others] = notification.incidents

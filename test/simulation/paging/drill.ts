@@ -7,6 +7,7 @@ import { createRandom, type Random } from "../../../node-agent/core/step/random.
 import { assert } from "../../../protocol/assert.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../protocol/units.ts"
+import type { Notification } from "../../../worker/portable/alerts/notification.ts"
 import { type WitnessedOptions, WitnessedWorld } from "../../support/witnessed-world.ts"
 import { withChecks } from "../faults/checks.ts"
 import { picker } from "../faults/disks.ts"
@@ -119,10 +120,60 @@ export function runDrill(options: DrillOptions): DrillResult {
   }
 }
 
-/** Adds the drill to the first part of a seed. */
+/**
+ * A fault comes while neither the witness nor the receiver can be reached. All agents end, and start again in
+ * a drawn order, around the time of the repair. If a node had queued a page, somebody must hear of the fault.
+ */
+export function runOfflineDrill(options: DrillOptions): DrillResult & { readonly wasQueued: boolean } {
+  const random = createRandom(Math.imul(options.seed, 0xc2b2ae35) ^ 0x3956c25b)
+  const pick = picker(random)
+  const cluster = healthyCluster(random, { ...options, pagesDirectly: true })
+  const { world, receiver } = cluster
+  const victim = pick(all(world))
+  const [name, fault] = pick(Object.entries(faultsOf(world.config)))
+  const story = [describeTopology(world.config), `victim ${victim}`, name]
+  let wasQueued = false
+  const broken = whatBreaks(() => {
+    world.witness.up = false
+    for (const id of all(world)) receiver.blocked.add(`node ${id}`)
+    fault(world, victim)
+    cluster.run(pick([70, 100]))
+    wasQueued = cluster.undelivered.some(isAboutFault)
+    const ids = running(world)
+    world.kill(...ids)
+    receiver.blocked.clear()
+    world.witness.up = true
+    const early = ids.filter(() => pick([true, false]))
+    for (const id of early) world.start(id)
+    cluster.run(pick([0, 5, 25]))
+    story.push(`started early: ${early.join(", ")}`, `repaired at t=${world.now}`)
+    new Faults(world, random, basicFaults).mend()
+    cleanUp(cluster)
+    cluster.run(75)
+    cluster.finish()
+  })
+  const lost = wasQueued && !receiver.received.some(isAboutFault) ? ["A31: a queued page was lost"] : []
+  return {
+    violations: [...cluster.violations, ...broken, ...lost].map(
+      (what) => `offline drill (${story.join("; ")}): ${what}`,
+    ),
+    notifications: cluster.told.length,
+    wasQueued,
+  }
+}
+
+function isAboutFault({ incidents }: Notification): boolean {
+  return incidents.some(({ kind }) => kind !== "witness-unreachable" && kind !== "site-silent")
+}
+
+/** Every eighth seed also gets the offline drill. */
+const offlineEvery = 8
+
+/** Adds the drills to the first part of a seed. */
 export function withDrill(result: RunResult, { seed, trace }: Pick<RunOptions, "seed" | "trace">): RunResult {
   const { violations, notifications } = runDrill({ seed, trace })
-  return { ...result, notifications, violations: [...result.violations, ...violations] }
+  const offline = seed % offlineEvery === 0 ? runOfflineDrill({ seed, trace }).violations : []
+  return { ...result, notifications, violations: [...result.violations, ...violations, ...offline] }
 }
 
 const nodesMax = 4

@@ -1,6 +1,6 @@
 /** Seeds whose paging drill once failed, and drills that also judge who sends a page. */
 import { expect, test } from "vitest"
-import { runDrill } from "./drill.ts"
+import { runDrill, runOfflineDrill } from "./drill.ts"
 
 test.each([
   [9, "service-exposed stayed open without its last event"],
@@ -24,4 +24,8 @@ test.each([
 test.each(Array.from({ length: 12 }, (_, index) => index + 1))(
   "[A31] [A32] seed %i, which may block a sender or bring the witness back early",
   (seed) => expect(runDrill({ seed, judgesSenders: true }).violations).toEqual([]),
+)
+
+test.each([1, 3, 5, 6])("[A31] seed %i: a page that was queued while the site was offline arrives", (seed) =>
+  expect(runOfflineDrill({ seed })).toMatchObject({ wasQueued: true, violations: [] }),
 )

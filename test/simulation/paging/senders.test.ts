@@ -1,6 +1,7 @@
 /** Several nodes and the witness page one receiver. */
 import { expect, test } from "vitest"
 import { nodeId } from "../../../protocol/units.ts"
+import { sentenceOf } from "../../../worker/portable/alerts/sentences.ts"
 import { calmVotes } from "../../support/calm.ts"
 import { configOf, type LayoutName } from "../../support/layouts.ts"
 import { WitnessedWorld } from "../../support/witnessed-world.ts"
@@ -141,6 +142,70 @@ test.each([
     expectOnce(cluster, "node-down node n3")
   },
 )
+
+/** Nodes 1 and 2 have failed to page the loss of node 3. Their agents end, and the site's uplink returns. */
+function withUndeliveredPage(): WitnessedWorld {
+  const cluster = started("trio")
+  cluster.world.witness.up = false
+  cluster.run(80)
+  for (const id of [1, 2]) cluster.receiver.blocked.add(`node ${id}`)
+  cluster.world.powerOff(3)
+  cluster.run(100)
+  cluster.world.kill(1, 2)
+  cluster.receiver.blocked.clear()
+  cluster.world.witness.up = true
+  return cluster
+}
+
+test.each([
+  ["all agents start at once", [1, 2, 3], [], 0],
+  ["the lost node returns just after the others", [1, 2], [3], 5],
+  ["the sender starts last", [2, 3], [1], 8],
+])("[A31] an outage that the witness never saw is paged if %s", (_, first, last, seconds) => {
+  const cluster = withUndeliveredPage()
+  for (const id of first) cluster.world.start(id)
+  cluster.run(seconds)
+  for (const id of last) cluster.world.start(id)
+  expectOnce(cluster, "node-down node n3")
+  const pages = cluster.receiver.received.filter(({ action }) => action === "trigger")
+  expect(pages.map(({ incidents }) => sentenceOf(incidents[0]))).toContain("already over: node n3 was down")
+})
+
+test("[A31] a page is not lost if the witness returns while only its sender reboots", () => {
+  const cluster = started("trio")
+  const { world, receiver } = cluster
+  world.witness.up = false
+  cluster.run(80)
+  for (const id of [1, 2, 3]) receiver.blocked.add(`node ${id}`)
+  cluster.hostFaults.set(1, { outdated_key: "/etc/quorumbeat/node.key" })
+  cluster.run(80)
+  world.event(nodeId(1), { kind: "stop-requested" })
+  cluster.run(10)
+  cluster.hostFaults.clear()
+  receiver.blocked.clear()
+  world.witness.up = true
+  cluster.run(50)
+  world.start(1)
+  expectOnce(cluster, "restart-blocked node n1")
+})
+
+test("[A31] the page from before a restart is retried although the witness is reachable", () => {
+  const cluster = withUndeliveredPage()
+  for (const id of [1, 2, 3]) cluster.receiver.blocked.add(`node ${id}`)
+  cluster.world.start()
+  cluster.run(90)
+  cluster.receiver.blocked.clear()
+  cluster.run(120)
+  expectOnce(cluster, "node-down node n3")
+})
+
+test("[A31] the witness alone pages an outage that outlasts the restart", () => {
+  const cluster = withUndeliveredPage()
+  for (const id of [1, 2]) cluster.world.start(id)
+  cluster.run(120)
+  cluster.world.start(3)
+  expectOnce(cluster, "node-down node n3")
+})
 
 test.each(["node-down", "restart-blocked"])("[A31] a neighbour delivers a blocked node's %s", (kind) => {
   const cluster = started("1x3")

@@ -52,7 +52,7 @@ export interface Evidence {
   readonly isEachEventNew?: true
   /** For `node-down`: its sender's name, if the lost node is a member and has not restarted. */
   readonly accuserOf?: (event: PlacedEvent) => string | undefined
-  /** Set at the witness: the configured services that no site reports as running. */
+  /** The configured services that are not known to run at any site. */
   readonly idleServices?: readonly string[]
   readonly problems?: {
     /** By symptom. */
@@ -69,6 +69,14 @@ export const noEvidence: Evidence = { standing: () => "unknown", isOutdated: () 
 /** Whether the resolution of this kind of incident reads as "the service runs again". */
 export function meansNotRunning(kind: string): boolean {
   return kind === "service-down" || kind === "service-failed"
+}
+
+/** Whether the incident says that a service does not run, and that service is still not known to run. */
+export function isAboutIdleService(
+  { kind, subject }: Pick<Condition, "kind" | "subject">,
+  { idleServices = [] }: Pick<Evidence, "idleServices">,
+): boolean {
+  return meansNotRunning(kind) && idleServices.some((name) => subject === `service ${name}`)
 }
 
 /** Whether the same node reported a later end among `others` (`Evidence.isOutdated`). */

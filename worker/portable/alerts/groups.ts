@@ -16,7 +16,7 @@
 
 import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
 import { courseOf } from "./course.ts"
-import { type Evidence, meansNotRunning } from "./evidence.ts"
+import { type Evidence, isAboutIdleService } from "./evidence.ts"
 import { type Incident, isFiring, isMomentary, symptomOf } from "./incident.ts"
 import type { Notification, NotificationAction, NotifiedIncident } from "./notification.ts"
 import { groupLabels, type Target, timingsOf } from "./rules/routes.ts"
@@ -335,9 +335,8 @@ function unchanged(group: Group): CheckedGroup {
 function withState(incident: Incident, { evidence }: RoutingContext): NotifiedIncident {
   const { impact, open } = evidence?.problems ?? {}
   const remedy = open?.get(symptomOf(incident.kind, incident.subject))?.remedy
-  const { kind, subject, phase, closure } = incident
-  const isIdle =
-    meansNotRunning(kind) && evidence?.idleServices?.some((name) => subject === `service ${name}`)
+  const { phase, closure } = incident
+  const isIdle = evidence !== undefined && isAboutIdleService(incident, evidence)
   const shown: Incident =
     phase === "resolved" && isIdle ? { ...incident, closure: closure ?? "idle" } : incident
   return { ...notifiedIncident(shown), ...(impact && { impact }), ...(remedy && { remedy }) }

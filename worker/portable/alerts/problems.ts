@@ -13,6 +13,7 @@ import {
   type Condition,
   type ConditionState,
   type Evidence,
+  isAboutIdleService,
   type ListedProblem,
   meansNotRunning,
 } from "./evidence.ts"
@@ -51,7 +52,9 @@ export function withProblems(other: Evidence, lists: readonly ProblemList[], pla
     if (listed !== undefined) return isWaiting && !listed.isLasting ? "ended" : "unknown"
     // During each retry, a service that is down is listed as failed instead.
     if (condition.kind === "service-down" && open.has(`service-failed ${condition.subject}`)) return "unknown"
-    if (other.isEachEventNew && isInTransit(condition, lists)) return "unknown"
+    // At the witness, the last report of a lost site may still name the service as running.
+    const mayBeDown = other.isEachEventNew || isAboutIdleService(condition, other)
+    if (mayBeDown && isInTransit(condition, lists)) return "unknown"
     // After a restart, a check that has not passed yet is no proof of a repair.
     const isNamed = ({ subject }: ReportedProblem): boolean => condition.subject === `check ${subject}`
     if (lists.some(({ report }) => report.open.some(isNamed))) return "unknown"
@@ -68,16 +71,14 @@ function isStillDown({ kind, phase, endedAt }: Condition, listed: ListedProblem 
   return kind === "service-down" && phase === "clearing" && (listed?.at ?? 0) > (endedAt ?? Infinity)
 }
 
-/**
- * While its ticket moves or while it starts, a service is no longer listed as down, but does not run yet.
- * This is only for the witness, whose other evidence ends the incident as soon as a site runs the service.
- */
+/** While its ticket moves or while it starts, a service is no longer listed as down, but does not run yet. */
 function isInTransit({ kind, phase, subject }: Condition, lists: readonly ProblemList[]): boolean {
   if (!meansNotRunning(kind) || phase !== "open") return false
   return lists.some(({ report }) => report.open.some((problem) => mayKeepDown(problem, subject)))
 }
 
-function mayKeepDown({ kind, subject, planned }: ReportedProblem, service: string): boolean {
+/** `service` is the subject of an incident, for example `service web`. */
+export function mayKeepDown({ kind, subject, planned }: ReportedProblem, service: string): boolean {
   const isOwn = service === `service ${subject}` && (kind === undefined || meansNotRunning(kind))
   return !planned && (isOwn || kind === "mandate-lost")
 }
