@@ -318,6 +318,15 @@ export const namedSeeds: readonly NamedSeed[] = [
     hasFailingTargets: true,
     why: "[RS26] a site that had lost its records trusted an outdated copy of its own in-sync set",
   },
+  {
+    seed: 1798987491,
+    ledger: "replicas",
+    isAged: true,
+    hasCosts: true,
+    hasChecks: true,
+    hasFailingTargets: true,
+    why: "[LC7] a node that had joined after the last change restarted with a newer file, and its site stayed divided",
+  },
 ]
 
 /** Seeds of `--emergencies`. The slow tests replay all of them. */

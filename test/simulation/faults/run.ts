@@ -196,7 +196,7 @@ function drawWorld(
   known: ReadonlyMap<string, Tables>,
 ): World {
   const { seed, rateFactor = 1, adjustment = 0, trace } = options
-  const world = new World(config, {
+  const world: World = new World(config, {
     seed,
     lanDelay: pick(random, options.isFast ? [0.1, 0.2] : [0.1, 0.3, 1]),
     wanDelay: pick(random, [2, 10, 40]),
@@ -209,10 +209,16 @@ function drawWorld(
     adjustment,
     healthEvery: 2000,
     readConfiguration: readDocument,
-    // In half of the runs no node has its file for others, as with agents of version 0.1.0.
+    // In half of the runs no node has its file for others, as with agents of version 0.1.0. A file that a ring
+    // has ordered is the exception, because the node stores it (SPEC LC7.4).
     documentOf: ({ checksum }) => {
       const tables = known.get(checksum)
-      return tables === undefined || seed % 2 === 0 ? undefined : documentOf(tables)
+      if (tables === undefined) return undefined
+      const document = documentOf(tables)
+      const isOrdered = [...world.hosts.values()].some(
+        ({ disk }) => disk?.configuration?.document === document,
+      )
+      return isOrdered || seed % 2 === 1 ? document : undefined
     },
     trace,
     ageing: options.isAged ? drawAges(seed) : undefined,
