@@ -111,6 +111,6 @@ async function fetchTo(file: string, runtimeDirectory: string): Promise<number> 
     noteChange(!hasText(file, text))
     replaceFileNow(file, text, { mode: 0o644, survives: "replacement" })
   })
-  print(`wrote the configuration of the running cluster to ${file}`)
+  print(`wrote the configuration that this node uses to ${file}`)
   return exitStatus.done
 }

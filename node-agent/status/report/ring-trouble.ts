@@ -10,6 +10,7 @@ import {
   lossTo,
   recentBreaks,
 } from "../../core/ring/flapping.ts"
+import { compatible, isBehind, markOf } from "../../core/ring/marks.ts"
 import { probeInterval } from "../../core/ring/peers.ts"
 import type { Peer, RingState } from "../../core/ring/state.ts"
 import { nameOf } from "../../core/step/step.ts"
@@ -29,7 +30,7 @@ export interface FlappingNode {
   readonly held: boolean
 }
 
-/** A peer that is up but cannot join, because frames do not arrive. */
+/** A peer that is up but cannot join, because frames do not arrive or its configuration differs. */
 export type Unheard =
   /** The peer's frames arrive here, but it answers none of this node's. */
   | { readonly kind: "does-not-hear-this-node" }
@@ -37,6 +38,8 @@ export type Unheard =
   | { readonly kind: "heard-only-by"; readonly nodes: readonly string[] }
   /** The peer and these members do not reach each other, in one direction or in both. */
   | { readonly kind: "does-not-reach"; readonly nodes: readonly string[] }
+  /** The peer's configuration, which has this version, may not share a ring with this node's (SPEC LC6). */
+  | { readonly kind: "other-configuration"; readonly version: number }
 
 /** Loss of 30 % makes this many probes in a row fail too rarely to be taken for silence. */
 const silentProbes = 10
@@ -96,6 +99,14 @@ export function unheardOf(node: RingState, peer: Peer, now: Instant): Unheard | 
   const missed = members.filter(
     (member) => member !== node.self.id && peer.reaches?.includes(member) === false,
   )
-  if (missed.length === 0) return undefined
+  if (missed.length === 0) return otherConfiguration(node, peer)
   return { kind: "does-not-reach", nodes: missed.map((member) => nameOf(node, member)) }
+}
+
+function otherConfiguration(node: RingState, { configuration: mark }: Peer): Unheard | undefined {
+  const own = markOf(node)
+  if (mark === undefined || compatible(own, mark)) return undefined
+  // A node that is behind gets the newer configuration without an operator.
+  if ((own.confirmed && isBehind(mark, own)) || (mark.confirmed && isBehind(own, mark))) return undefined
+  return { kind: "other-configuration", version: mark.version }
 }

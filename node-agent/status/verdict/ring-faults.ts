@@ -30,7 +30,7 @@ function causeOf(status: NodeStatus, { node, peers, breaks, loss_percent }: Flap
 
 /** Says who does not hear whom. Undefined if that is not known to be why the peer is absent. */
 export function unheardFault(
-  { node: { name: self } }: NodeStatus,
+  { node: { name: self }, configuration }: NodeStatus,
   { name, unheard }: NodeStatus["peers"][number],
 ): Problem | undefined {
   switch (unheard?.kind) {
@@ -42,5 +42,13 @@ export function unheardFault(
       return problemOf({ code: "heard-by-others", node: name, self, others: unheard.nodes })
     case "does-not-reach":
       return problemOf({ code: "does-not-reach", node: name, others: unheard.nodes })
+    case "other-configuration":
+      return problemOf({
+        code: "other-configuration",
+        node: name,
+        self,
+        version: unheard.version,
+        ownVersion: configuration.version,
+      })
   }
 }

@@ -77,6 +77,7 @@ const cases: { readonly [Code in ProblemCode]: Case<Code> } = {
   "site-loss": ["- web planned", { cause: "standby" }],
   "node-absent": ["node-down n2", { state: "down", wasHeard: true }],
   "other-ring-key": ["site-unreachable south", { node: "n3" }],
+  "other-configuration": ["node-down n2", { version: 3, ownVersion: 2 }],
   "wrong-address": ["link-down n1-n2 link 2 own", { link: 2, address: "10.0.0.9", expected: "10.0.0.2" }],
   "does-not-hear": ["node-down n2", {}],
   "heard-by-others": ["node-down n2", { others: ["n3"] }],

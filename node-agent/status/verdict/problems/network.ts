@@ -53,6 +53,15 @@ export const networkProblems = {
       "Copy ring.key from a node that has quorum to the node that is left out, and restart the agent there. If that node was restored from a backup, copy cluster.toml too.",
     paging: pagesOneOf(["node-down", "site-unreachable"], unheardNode, ofOtherSite),
   }),
+  "other-configuration": entry<OfNode & { self: string; version: number; ownVersion: number }>({
+    means: "A node is up, but its configuration keeps it out of the ring.",
+    severity: "warning",
+    text: ({ node, self, version, ownVersion }) =>
+      `node ${node} is up, but has a different configuration (version ${version}) than ${self} (version ${ownVersion})`,
+    fix: () =>
+      "Copy cluster.toml from a node of this site that has quorum to the node that is left out, and restart the agent there. If you edited the files during a full cluster stop, stop all agents again and start each with --take-file.",
+    paging: pagesAsAbsent,
+  }),
   "wrong-address": entry<OfNode & { link: number | "wan"; address: string; expected: string }>({
     means: "A node's datagrams come from an unexpected address.",
     severity: "warning",
