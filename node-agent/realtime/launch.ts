@@ -174,12 +174,15 @@ async function activeConfiguration(
   return { config: active, document, state }
 }
 
-/** Drops the stored configurations from the record, but keeps the maximum duration of earlier leases. */
+/**
+ * Drops the stored configurations from the record, but keeps the maximum duration of earlier leases. No node
+ * has an ordered configuration afterwards, so this one cannot have forgotten one either (SPEC LC7.1).
+ */
 function withFileAlone(load: LoadedState): LoadedState {
   if (load.kind !== "ok") return load
   const { longest = null } = load.state.configuration ?? {}
   const configuration = { document: null, prepared: null, longest }
-  return { ...load, state: { ...load.state, configuration } }
+  return { ...load, state: { ...load.state, configuration, configurationForgot: false } }
 }
 
 /**

@@ -2,7 +2,7 @@
 // become three and four and two again, with kills in the middle, while the service keeps running and never has two owners.
 
 import { randomBytes } from "node:crypto"
-import { existsSync, readFileSync, writeFileSync } from "node:fs"
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import type { Agent } from "../../support/cluster/agent.ts"
@@ -288,5 +288,38 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
     expect(await applied()).toContain("configuration version 10 is active")
     other.start()
     await settledAt(10, 2)
+  })
+
+  /** a2 restarts with an edited file of the next version, and must return with the cluster's version. */
+  async function expectEditIgnored(version: number): Promise<void> {
+    const agent = lab.agent("a2")
+    const { configFile } = lab.cluster.layout
+    const before = readFileSync(configFile, "utf8")
+    await agent.stop(timeout)
+    writeFileSync(configFile, before.replace(`version = ${version}`, `version = ${version + 1}`))
+    agent.start()
+    await lab.statusWhen(
+      agent,
+      `version ${version} with all members`,
+      ({ configuration, ring }) => configuration.version === version && ring?.members.length === 2,
+    )
+    writeFileSync(configFile, before)
+  }
+
+  it("[LC7] an edited file does not shut out a node that has lost its record since the last change", async () => {
+    const agent = lab.agent("a2")
+    await agent.stop(timeout)
+    rmSync(join(agent.node.stateDirectory, "state.json"))
+    agent.start()
+    await settledAt(10, 2)
+    await expectEditIgnored(10)
+    await settledAt(10, 2)
+  })
+
+  it("[LC12] nor does it after all agents have started with --take-file", async () => {
+    for (const agent of running(2)) await agent.stop(timeout)
+    for (const agent of running(2)) agent.start({ options: ["--take-file"] })
+    await settledAt(10, 2)
+    await expectEditIgnored(10)
   })
 })

@@ -207,7 +207,11 @@ function takeFile(host: Host): void {
   const { disk } = host
   if (disk?.configuration == null) return
   const { longest } = disk.configuration
-  host.disk = { ...disk, configuration: { document: null, prepared: null, longest } }
+  host.disk = {
+    ...disk,
+    configuration: { document: null, prepared: null, longest },
+    configurationForgot: false,
+  }
 }
 
 /** Also where the process runs with the file of the others. */
