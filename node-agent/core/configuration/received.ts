@@ -49,7 +49,7 @@ function takeUpReceived(step: ChangeStep, document: string, sameSite: boolean): 
 /** A configuration that the witness has registered is known to be active. Its document has opened (LC28). */
 export function onRegistered(step: ChangeStep, registered: RegisteredConfiguration): void {
   const { node } = step
-  const { version, checksum } = registered
+  const { version } = registered
   const { document: _, ...noted } = registered
   const before = node.configuration.registered
   node.configuration = { ...node.configuration, registered: noted }
@@ -58,6 +58,21 @@ export function onRegistered(step: ChangeStep, registered: RegisteredConfigurati
     const detail = `version ${version} is not sealed with a ring key of this node`
     report(step, "witness-document-refused", node.self.name, detail)
   }
+  takeUpRegistered(step, registered)
+}
+
+/**
+ * The node has lost its record, and trusts no witness. An outdated file may give it a majority that it no
+ * longer has, so it still adopts a newer document, which only a node can have sealed (SPEC LC7.5).
+ */
+export function onRegisteredWithoutPin(step: ChangeStep, registered: RegisteredConfiguration): void {
+  const hasMajority = step.node.view?.standing.kind === "majority-alone"
+  if (hasMajority && registered.document !== undefined) takeUpRegistered(step, registered)
+}
+
+function takeUpRegistered(step: ChangeStep, registered: RegisteredConfiguration): void {
+  const { node } = step
+  const { version, checksum } = registered
   if (mayHaveLeftWitness(node, checksum)) return
   const document = registered.document ?? proposalWithoutQuorum(step, registered)
   const config =

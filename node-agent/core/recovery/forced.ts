@@ -120,14 +120,20 @@ function leapTickets({ node, now }: ServiceStep, force: Force): void {
   }
 }
 
-/** Delays `activateAt` if all members have just started, and an absent or removed node may be forced. */
+/**
+ * Delays `activateAt` if all members have just started, and an absent or removed node may be forced. Members
+ * that have all lost their records wait too, because the witness may show that their file is outdated
+ * (SPEC LC7.5).
+ */
 export function afterColdWait(step: ServiceStep, reports: Reports, activateAt: Instant): Instant {
   const { node } = step
   for (const { uptime } of reports.values()) if (typeof uptime === "number") noteUptime(step, uptime)
   const isWhole = node.config.nodes.every(({ id, site }) => site !== node.self.site || reports.has(id))
   // Only a live change removes a node without its knowledge, and only such a change leaves a document.
   const mayHaveRemoved = node.configuration.document !== undefined && node.actedAt === undefined
-  return (isWhole && !mayHaveRemoved) || ringVersion(node) < forcesQuorum
+  const mayBeOutdated =
+    node.config.witness !== undefined && [...reports.values()].every(({ forgot }) => forgot === true)
+  return (isWhole && !mayHaveRemoved && !mayBeOutdated) || ringVersion(node) < forcesQuorum
     ? activateAt
     : instant(Math.max(activateAt, coldUntil(node)))
 }
