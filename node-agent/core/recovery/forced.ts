@@ -123,7 +123,7 @@ function leapTickets({ node, now }: ServiceStep, force: Force): void {
 /**
  * Delays `activateAt` if all members have just started, and an absent or removed node may be forced. Members
  * that have all lost their records wait too, because the witness may show that their file is outdated
- * (SPEC LC7.5).
+ * (SPEC LC7.6).
  */
 export function afterColdWait(step: ServiceStep, reports: Reports, activateAt: Instant): Instant {
   const { node } = step

@@ -396,24 +396,8 @@ export const missedChangeCourses = {
     need(cluster.status(1).services[0]?.state === "blocked", "north does not wait for the fencing of n3")
     return cluster
   },
-  "[FQ10] a reinstalled anchor does not vouch that nothing was written"() {
-    const cluster = forced(new ForcedCluster([2, 1], "database"), 3, 2)
-    const { world } = cluster
-    cluster.isolate(3)
-    cluster.run(3)
-    promoted(cluster, 3).world.powerOff(3)
-    cluster.run(30)
-    world.heal()
-    world.loseDisk(3)
-    world.host(3).marks = []
-    world.start(3)
-    cluster.run(10)
-    world.witnessUp = true
-    world.start(2)
-    cluster.run(40)
-    need(cluster.owners.length === 0, "promoted without accept-loss")
-    return cluster
-  },
+  "[FQ10] a reinstalled anchor does not vouch that nothing was written": () => reinstalledAnchor(0),
+  "[FQ10] an anchor that has quorum after a reinstallation does not vouch either": () => reinstalledAnchor(3),
   "[FQ8] a lapse is reported only when the forced leases have ended"() {
     const cluster = forced(new ForcedCluster([2, 2]), 4, 1, 2)
     const { world } = cluster
@@ -434,4 +418,25 @@ export const missedChangeCourses = {
     cluster.run(20)
     return cluster
   },
+}
+
+/** The anchor returns without its record, and reaches the other site `aloneFor` seconds after its start. */
+function reinstalledAnchor(aloneFor: number): ForcedCluster {
+  const cluster = forced(new ForcedCluster([2, 1], "database"), 3, 2)
+  const { world } = cluster
+  cluster.isolate(3)
+  cluster.run(3)
+  promoted(cluster, 3).world.powerOff(3)
+  cluster.run(30)
+  world.loseDisk(3)
+  world.host(3).marks = []
+  world.start(3)
+  cluster.run(aloneFor)
+  world.heal()
+  cluster.run(10)
+  world.witnessUp = true
+  world.start(2)
+  cluster.run(40)
+  need(cluster.owners.length === 0, "promoted without accept-loss")
+  return cluster
 }

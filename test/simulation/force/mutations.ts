@@ -225,11 +225,11 @@ export const forceMutations: readonly Mutation[] = [
     "  exceedForcedEpochs(step, site, news.until)",
     "",
   ]),
-  missedIn("force-forgotten-vouched", "[FQ10] a reinstalled anchor does not vouch that nothing was written", [
-    "force/lost-anchor.ts",
-    "isForgotten || ",
-    "",
-  ]),
+  missedIn(
+    "force-forgotten-vouched",
+    "[FQ10] an anchor that has quorum after a reinstallation does not vouch either",
+    ["force/lost-anchor.ts", "isForgotten || ", ""],
+  ),
   missedIn("force-doubt-unstored", "[FQ10] a doubt outlasts a power failure right after the lapse", [
     "force/undo.ts",
     "step.node.durable.state.doubts ?? []",
