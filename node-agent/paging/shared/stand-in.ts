@@ -77,14 +77,34 @@ function relay(
   if (stage === "queued" && (sender === self || (pager.mode === "reachable" && !members.includes(sender))))
     return [withPage(pager, { ...page, stage: "withdrawn" }), watch]
   const isLeftToWitness = stage === "queued" && pager.mode === "reachable"
-  if (receiver === undefined || watch.wasRelayed || isLeftToWitness || !isTurn(watch, page, membership))
+  if (
+    receiver === undefined ||
+    watch.wasRelayed ||
+    isLeftToWitness ||
+    !isTurn([pager, watch], page, membership)
+  )
     return [pager, watch]
   return [withRelayed(pager, page, receiver, now), { ...watch, wasRelayed: true }]
 }
 
-function isTurn({ since }: PageWatch, { sender }: SharedPage, { self, members, now }: Membership): boolean {
-  const turn = members.filter((name) => name !== sender).indexOf(self)
+/**
+ * Several members may have queued the same news. Those pages take their turns one after the other, so that
+ * the first delivery withdraws the rest.
+ */
+function isTurn([{ pages }, { since }]: Step, page: SharedPage, { self, members, now }: Membership): boolean {
+  const earlier = pages.filter((other) => other.id < page.id && haveSameNews(other, page))
+  const turn = earlier.length * members.length + members.filter((name) => name !== page.sender).indexOf(self)
   return now - since >= relayAfterMs + turn * turnMs
+}
+
+function haveSameNews(a: SharedPage, b: SharedPage): boolean {
+  const areQueued = a.stage === "queued" && b.stage === "queued"
+  return (
+    areQueued &&
+    a.destination === b.destination &&
+    a.critical === b.critical &&
+    a.symptoms.join() === b.symptoms.join()
+  )
 }
 
 function withRelayed(pager: Pager, page: Unfinished, receiver: string, now: WallTime): Pager {
@@ -116,7 +136,7 @@ function adopt(
     if (isPagedByWitness(page, listing, now)) return [withPage(pager, { ...page, stage: "withdrawn" }), watch]
     if (now - pager.awayAt < witnessPagesWithinMs) return [pager, { ...watch, since: now }]
   }
-  if (!isTurn(watch, page, membership)) return [pager, watch]
+  if (!isTurn([pager, watch], page, membership)) return [pager, watch]
   const notification = isOver ? asOver(page.notification, listing) : page.notification
   const next = withRelayed(pager, { ...page, notification }, receiver, now)
   return [next, { ...watch, wasRelayed: true, wasAdopted: true }]

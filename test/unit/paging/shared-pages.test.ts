@@ -1,5 +1,8 @@
 import { expect, it } from "vitest"
+import { idlePager, type Pager } from "../../../node-agent/paging/pager.ts"
+import { shareQueue } from "../../../node-agent/paging/shared/own-queue.ts"
 import { merged, noEnd, type SharedPage } from "../../../node-agent/paging/shared/pages.ts"
+import { standIn } from "../../../node-agent/paging/shared/stand-in.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { compareWithPages, symptomDigest } from "../../../worker/portable/alerts/outbox/other-senders.ts"
 import { testNotifications } from "../../../worker/portable/alerts/receivers/test-notifications.ts"
@@ -50,4 +53,44 @@ it("[A31] a stale copy does not reopen a page, but a delivery after its resoluti
   expect(merged([resolved], [open])).toEqual([resolved])
   expect(merged([resolved], [late]).map(({ stage }) => stage)).toEqual(["open", "resolved"])
   expect(merged([late], [resolved])).toEqual(merged([resolved], [late]))
+})
+
+/** Both senders have restarted with the same news queued. Returns who delivers it, if sharing takes a second. */
+function deliveriesAfterRestart(blocked: readonly string[], blockedUntil = Infinity): readonly string[] {
+  const members = ["a1", "a2", "a3"]
+  const notification = { ...sample, incidents: [down] } as const
+  let pages: readonly SharedPage[] = ["a1", "a2"].map((sender) => {
+    return { ...open, id: sender, key: sender, sender, stage: "queued", notification }
+  })
+  const restarted: Pager = { ...idlePager, mode: "paging", startedAt: wallTime(1_000) }
+  const pagers = new Map(members.map((name) => [name, restarted]))
+  const deliveries: string[] = []
+  for (let now = 1_000; now < 90_000; now += 1_000) {
+    const shared = pages
+    for (const [self, before] of pagers) {
+      const membership = { self, members, destinations: new Map([["ops", "ops"]]), now: wallTime(now) }
+      const pager = shareQueue(standIn({ ...before, pages: shared }, membership, undefined), membership)
+      const sent = blocked.includes(self) && now < blockedUntil ? [] : [...pager.outbox.pending.values()]
+      const opened = shared.filter(({ id }) => sent.some((queued) => queued.notification.page?.id === id))
+      deliveries.push(...opened.map(() => self))
+      pages = merged(pages, [...pager.pages, ...opened.map((page) => ({ ...page, stage: "open" as const }))])
+      pagers.set(self, sent.length > 0 ? { ...pager, outbox: idlePager.outbox } : pager)
+    }
+  }
+  return deliveries
+}
+
+it.each([
+  [[], "a1"],
+  [["a1"], "a2"],
+  [["a1", "a2"], "a3"],
+])(
+  "[A31] news that two nodes had queued is sent once, if %j cannot reach the receiver",
+  (blocked, sender) => {
+    expect(deliveriesAfterRestart(blocked)).toEqual([sender])
+  },
+)
+
+it("[A31] two queued pages whose notifications have the same id do not displace each other", () => {
+  expect(deliveriesAfterRestart(["a1", "a2", "a3"], 80_000)).not.toEqual([])
 })
