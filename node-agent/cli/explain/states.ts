@@ -144,6 +144,12 @@ export const placements: Readonly<Record<PlacementWord, Explanation>> = {
     means: "Members have different configurations, so no service is started, stopped or moved.",
     advice: "Give all nodes the same cluster.toml.",
   },
+  "configuration-outdated": {
+    means:
+      "The node has lost its state, and the witness knows a newer configuration, whose nodes may be running the service.",
+    advice:
+      "Copy cluster.toml from a running node, and restart the agent. Only if all other nodes are permanently off, run `quorumbeat witness accept`.",
+  },
   "configuration-changing": {
     means: "The service is not started, because its configuration is about to change.",
     advice: "If it persists, `quorumbeat config resume` shows what the change is waiting for.",

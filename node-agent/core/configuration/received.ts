@@ -66,7 +66,9 @@ export function onRegistered(step: ChangeStep, registered: RegisteredConfigurati
  * longer has, so it still adopts a newer document, which only a node can have sealed (SPEC LC7.5).
  */
 export function onRegisteredWithoutPin(step: ChangeStep, registered: RegisteredConfiguration): void {
-  const hasMajority = step.node.view?.standing.kind === "majority-alone"
+  const { node } = step
+  node.configuration = { ...node.configuration, unpinnedVersion: registered.version }
+  const hasMajority = node.view?.standing.kind === "majority-alone"
   if (hasMajority && registered.document !== undefined) takeUpRegistered(step, registered)
 }
 

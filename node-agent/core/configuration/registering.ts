@@ -45,3 +45,15 @@ export function isEnvelopeDue(node: ChangeState, now: Instant): boolean {
   if (!registered?.isStale || registered.checksum !== node.config.checksum) return false
   return prepared === undefined && !usesClearMemos(node) && hasVotedQuorum(node, now)
 }
+
+/**
+ * Whether nodes that this configuration does not know may be running the services (SPEC LC7.7). With several
+ * sites, the other sites send the newer configuration.
+ */
+export function isOutdated({
+  config,
+  configuration: { unpinnedVersion = 0 },
+  witness,
+}: ChangeState): boolean {
+  return unpinnedVersion > config.version && config.sites.length === 1 && witness.pin === undefined
+}

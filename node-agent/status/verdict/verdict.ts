@@ -292,6 +292,8 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | u
       ? remedy`Make sure that these nodes are off, then run ${command("quorumbeat fence confirm NODE --yes")}.`
       : remedy`Make sure that ${only} is off, then run ${command(`quorumbeat fence confirm ${only} --yes`)}.`
   }
+  if (reason_code === "configuration-outdated")
+    return "Other nodes may be running it. Copy cluster.toml from one of them, and restart the agent."
   if (reason_code === "conflicting-data")
     return "Choose the node whose data to keep. On each other one, stop the agent and the server, move the data directory's contents elsewhere, and start the agent."
   if (service.excluded?.length && service.excluded.every(({ code }) => code === "behind"))

@@ -138,6 +138,24 @@ describe("a cluster that was never changed live", () => {
     lost.start()
     await settledAt(2, 2)
   })
+
+  it("[LC7] a node without a record starts nothing with an older file that lists no other node", async () => {
+    const agent = lab.agent("a1")
+    const { configFile } = lab.cluster.layout
+    for (const member of running(2)) await member.stop(timeout)
+    rmSync(join(agent.node.stateDirectory, "state.json"))
+    writeFileSync(configFile, of(1, 1))
+    agent.start()
+    await lab.statusWhen(
+      agent,
+      "quorum, and a service that is held back",
+      ({ rights, services }) => rights.voice.held && services[0]?.reason_code === "configuration-outdated",
+    )
+    await agent.stop(timeout)
+    writeFileSync(configFile, of(2, 2))
+    for (const member of running(2)) member.start()
+    await settledAt(2, 2)
+  })
 })
 
 describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {

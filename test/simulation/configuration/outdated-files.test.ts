@@ -51,3 +51,48 @@ test("[LC6] the node with quorum names the newer file that keeps the other one o
     "node n1 is up, but has a different configuration (version 4) than n2 (version 3)",
   )
 })
+
+/** The pair was made from files, so the witness has no document. n1 returns with the file of one node. */
+function withoutDocument(): World {
+  const world = changeableWorld(cluster(2, 2), 1)
+  world.start()
+  world.run(10_000)
+  world.kill(1)
+  world.loseDisk(1)
+  expect(world.runUntil(() => world.active("ledger").join() === "2", 60_000)).toBe(true)
+  world.host(1).config = accepted(parse(cluster(1, 1)))
+  world.start(1)
+  return world
+}
+
+test("[LC7] a node that learns only the newer version from the witness starts nothing, even after a restart", () => {
+  const world = withoutDocument()
+  const startsOnFirst = () => world.runUntil(() => world.active("ledger").some((id) => id === 1), 60_000)
+  expect(startsOnFirst()).toBe(false)
+  expect(reasonsOf(judge(answerAt(world, 1))).join()).toContain("older than the witness's")
+  world.kill(1)
+  world.witnessUp = false
+  world.after(2_000, () => {
+    world.witnessUp = true
+  })
+  world.start(1)
+  expect(startsOnFirst()).toBe(false)
+  world.kill(1)
+  world.host(1).config = world.config
+  world.start(1)
+  expect(world.runUntil(() => judge(answerAt(world, 1)).state === "healthy", 90_000)).toBe(true)
+})
+
+test("[LC7] an operator who accepts the witness confirms that the older file may be used", () => {
+  const world = withoutDocument()
+  world.powerOff(2)
+  world.run(60_000)
+  expect(world.active("ledger")).toEqual([])
+  world.command(1, { kind: "witness-accept" })
+  expect(world.runUntil(() => world.active("ledger").join() === "1", 20_000)).toBe(true)
+  // A file with a higher version is registered, so that the witness votes for the node again.
+  world.kill(1)
+  world.host(1).config = accepted(parse(cluster(1, 3)))
+  world.start(1)
+  expect(world.runUntil(() => world.core(1).configuration.registered?.version === 3, 90_000)).toBe(true)
+})

@@ -10,6 +10,7 @@ import { kindIn } from "../../../../protocol/configuration/kind.ts"
 import { after, type Instant, instant, type NodeId } from "../../../../protocol/units.ts"
 import { isBeingReplaced } from "../../configuration/change.ts"
 import { isHeld } from "../../configuration/holds.ts"
+import { isOutdated } from "../../configuration/registering.ts"
 import { isOffByForce } from "../../quorum/force-rules.ts"
 import type { View } from "../../quorum/state.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
@@ -159,6 +160,7 @@ function takeover(node: ServiceState, situation: Situation): Placement {
   if (held !== undefined) return hold(held)
   if (isHeld(node, service.name) || isBeingReplaced(node, service.name))
     return hold({ code: "configuration-changing" })
+  if (isOutdated(node)) return { kind: "nowhere", reason: { code: "configuration-outdated" } }
   if (isForeignTicket(node, ticket.ticket)) return hold({ code: "no-ticket" })
   if (!holdsTicket(node, ticket, now))
     return hold(

@@ -89,6 +89,7 @@ export type ExcludedNode = Exclusion & { readonly node: string }
 const fixedReasons = {
   unknown: "its state is unknown",
   "configuration-mismatch": "the nodes have different configurations",
+  "configuration-outdated": "the node has lost its state, and its configuration is older than the witness's",
   "configuration-changing": "its configuration is about to change",
   "configuration-spreading": "its configuration has changed, and not all sites have the new version",
   maintenance: "it is in maintenance",
