@@ -327,6 +327,16 @@ export const namedSeeds: readonly NamedSeed[] = [
     hasFailingTargets: true,
     why: "[LC7] a node that had joined after the last change restarted with a newer file, and its site stayed divided",
   },
+  {
+    seed: 1799029110,
+    ledger: "replicas",
+    isAged: true,
+    hasCosts: true,
+    hasChecks: true,
+    hasLiar: true,
+    hasFailingTargets: true,
+    why: "[RS17] the simulated operator did not add --create for a chosen node that turned out to be empty",
+  },
 ]
 
 /** Seeds of `--emergencies`. The slow tests replay all of them. */

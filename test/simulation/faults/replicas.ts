@@ -111,6 +111,19 @@ export function decideIfAsked(world: World): void {
 }
 
 /**
+ * The operator chose a node before it had reported that it is empty, and no write was ever acknowledged. The
+ * command is then repeated with `--create`, as its refusal asks (SPEC RS17.2).
+ */
+export function createIfChosenIsEmpty(world: World): void {
+  if (world.books.last(ledger) !== undefined) return
+  for (const { id, node } of world.hosts.values()) {
+    const chosen = node?.ordered.services.find(({ service }) => service === ledger)?.lossAccepted
+    if (chosen?.node === id && world.replicas.instance(id, ledger).data === undefined)
+      world.command(id, { kind: "service-accept-loss", service: ledger, node: id, create: true })
+  }
+}
+
+/**
  * An edit by hand has taken every node of the in-sync set out of the service. The operator names one that is left (SPEC RS17).
  * `files`: the first one, and all that were written by hand since.
  */

@@ -20,6 +20,7 @@ import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
 import { deceivedIn, liarIn, liesWithHonestVotes } from "./liar.ts"
 import {
+  createIfChosenIsEmpty,
   decideAfterEdit,
   decideIfAsked,
   moveSharedTicket,
@@ -325,6 +326,7 @@ function recover(
     }
     if (hasDatabase) decideIfAsked(world)
     if (hasDatabase && world.now - from > bound / 2) decideAfterEdit(world, files)
+    if (hasDatabase && world.now - from > bound / 2) createIfChosenIsEmpty(world)
     moveCompanions(world)
     if (hasDatabase && world.now - from > bound / 2) moveSharedTicket(world)
     if (world.runUntil(() => missing().length === 0, commandEvery) && hasDatabase)

@@ -165,6 +165,22 @@ test("[RS17] only --create starts an empty database", () => {
   expect(world.runUntil(() => isActive(world, 2), 10_000)).toBe(true)
 })
 
+test("[RS17] a new service needs --create too, if its chosen node turns out to be empty", () => {
+  const world = started(calmConfigOf("1x2"))
+  world.loseControl(2)
+  world.run(10_000)
+  acceptLoss(world, 2)
+  world.run(1_000)
+  world.connectControl(2)
+  expect(world.runUntil(() => world.active(ledger).length > 0, 60_000)).toBe(false)
+  expect(verdictAt(world, 1).not_running[0]?.fix).toContain("quorumbeat service accept-loss ledger NODE")
+  acceptLoss(world, 2)
+  world.run(1_000)
+  expect(world.answers.at(-1)?.result.message).toContain("add --create to start empty")
+  world.command(2, { kind: "service-accept-loss", service: ledger, node: nodeId(2), create: true })
+  expect(world.runUntil(() => isActive(world, 2), 10_000)).toBe(true)
+})
+
 test("[RS38] writes that the primary lacks also stay if their mark makes it begin a new history", () => {
   const world = revert(pair(), 2, "data-and-state")
   world.books.excuse(nodeId(2), ledger)
