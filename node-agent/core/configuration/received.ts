@@ -17,6 +17,7 @@ import { piecesMax, piecesOf } from "../replicated/messages.ts"
 import { enterGather } from "../ring/membership.ts"
 import { report } from "../step/notices.ts"
 import { log } from "../step/step.ts"
+import { addedNodeOf } from "./added-node.ts"
 import { mayHaveLeftWitness } from "./lost-witness.ts"
 import { needsOwnRing, orderHere, standingBy } from "./other-sites.ts"
 import { awaitsStop, wouldForgetOwner } from "./preconditions.ts"
@@ -68,7 +69,7 @@ export function onRegistered(step: ChangeStep, registered: RegisteredConfigurati
 export function onRegisteredWithoutPin(step: ChangeStep, registered: RegisteredConfiguration): void {
   const { node } = step
   node.configuration = { ...node.configuration, unpinnedVersion: registered.version }
-  const hasMajority = node.view?.standing.kind === "majority-alone"
+  const hasMajority = node.view?.standing.kind === "majority-alone" || addedNodeOf(node) !== undefined
   if (hasMajority && registered.document !== undefined) takeUpRegistered(step, registered)
 }
 

@@ -15,6 +15,7 @@ import type { UnfitLink } from "../step/events.ts"
 import type { RingKeyName, RingKeys } from "../step/ring-keys.ts"
 import type { StepState } from "../step/state.ts"
 import type { Step } from "../step/step.ts"
+import type { ConfigurationInUse } from "./hello.ts"
 import type { Sessions } from "./session-state.ts"
 
 export interface LinksState extends Readonly<StepState> {
@@ -207,8 +208,8 @@ export interface Links {
   sizeRounds?: number
   /** This node's spare links that cannot carry the ring, as the host last reported. */
   unfit?: readonly UnfitLink[]
-  /** The latest authentic hello of a node that this configuration lacks (SPEC FQ17). */
-  stranger?: { readonly id: NodeId; readonly at: Instant }
+  /** The latest authentic hello of a node that this configuration lacks (SPEC FQ17, LC32). */
+  stranger?: { readonly id: NodeId; readonly at: Instant; readonly inUse?: ConfigurationInUse | undefined }
   /** Pings that wait for their answers. */
   waiting: readonly Ping[]
   /** Questions of this node, at most one for each other node. */

@@ -2,6 +2,7 @@
 
 import { elapsed, epoch, type Instant, instant, millis, type NodeId } from "../../../protocol/units.ts"
 import { abstainsForAnchor, forcesQuorum } from "../../../protocol/version.ts"
+import { addedNodeOf } from "../configuration/added-node.ts"
 import { awaitedForce, coldUntil, forcedEpoch, unheardSinceForce } from "../quorum/force-rules.ts"
 import type { OrderedState } from "../replicated/state.ts"
 import { ringVersion } from "../ring/token.ts"
@@ -18,12 +19,12 @@ type Reports = ReadonlyMap<NodeId, Report>
 export function reportedForce({
   node,
   now,
-}: ServiceStep): Pick<Report, "forced" | "hearsForcedStranger" | "uptime"> {
+}: ServiceStep): Pick<Report, "forced" | "hearsStranger" | "uptime"> {
   const { ring, view } = node
   const hasJoiner = [...(ring?.incarnations ?? [])].some(([id, each]) => view?.incarnations.get(id) !== each)
   return {
     forced: forceAtSite(node, now),
-    hearsForcedStranger: node.forcedStranger && true,
+    hearsStranger: (node.forcedStranger ?? addedNodeOf(node)) && true,
     uptime: view !== undefined && hasJoiner ? millis(Math.floor(elapsed(node.runningSince, now))) : undefined,
   }
 }
@@ -46,12 +47,15 @@ function hasStoredEnd({ forced, self, durable: { state } }: ServiceState): boole
   return forced?.force.anchor === self.id && id === forced.force.id && outcome === "completed"
 }
 
-/** The members whose votes do not count, because a force may still be acting (SPEC FQ14, FQ18). */
+/**
+ * The members whose votes do not count, because a force or an unknown node may be acting (SPEC FQ14, FQ18,
+ * LC32).
+ */
 export function abstainersIn(node: ServiceState, reports: Reports): readonly NodeId[] {
   // Older members know no abstention, and all members must count alike. `adoptForce` makes up for that.
   if (ringVersion(node) < abstainsForAnchor) return []
-  return [...reports].flatMap(([id, { forced, hearsForcedStranger }]) =>
-    forced?.abstains === true || hearsForcedStranger === true ? [id] : [],
+  return [...reports].flatMap(([id, { forced, hearsStranger }]) =>
+    forced?.abstains === true || hearsStranger === true ? [id] : [],
   )
 }
 

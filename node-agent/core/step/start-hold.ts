@@ -2,6 +2,7 @@
  * A node that may be a copy is held at startup (SPEC CP1, CP2): it sends nothing, posts nothing and starts
  * nothing. The host determines the reason, and reports when it is gone.
  */
+import { forgetUptimeBefore } from "./force-changes.ts"
 import type { StepState } from "./state.ts"
 import { log, type Step } from "./step.ts"
 
@@ -15,6 +16,8 @@ export interface StartHold {
 export function onHoldChanged(step: Step, hold: StartHold | undefined): void {
   if (step.node.startHold === undefined) return
   step.node.startHold = hold
+  // A held node reads no datagrams, so its waits for other nodes begin only now (SPEC FQ6, LC32).
+  forgetUptimeBefore(step, step.now)
   logHold(step)
 }
 

@@ -1,14 +1,7 @@
 /** The data behind `quorumbeat status`: a printable snapshot of one node's state. Decides nothing. */
 
 import { shortLeaseWarning } from "../../../protocol/proof-sheet/lease-advice.ts"
-import {
-  elapsed,
-  type Instant,
-  remaining,
-  ringKey,
-  type SiteId,
-  type WallTime,
-} from "../../../protocol/units.ts"
+import { elapsed, type Instant, ringKey, type SiteId, type WallTime } from "../../../protocol/units.ts"
 import type { ReportedEvent, Shedding } from "../../../protocol/witness/summaries.ts"
 import { above } from "../../core/above.ts"
 import { knownDifferences } from "../../core/configuration/own-file.ts"
@@ -16,9 +9,7 @@ import { type ChangeProgress, changeProgress } from "../../core/configuration/pr
 import type { WitnessPath } from "../../core/link/standby-report.ts"
 import { startToPost } from "../../core/quorum/copies.ts"
 import { firstContact, isQuarantine } from "../../core/quorum/pin.ts"
-import { hasQuorum, quorumUntil } from "../../core/quorum/rights.ts"
 import { olderAgents } from "../../core/quorum/sealing.ts"
-import { quorumVoteFreeIn } from "../../core/quorum/watch.ts"
 import { coordinatorUplink } from "../../core/quorum/witness-state.ts"
 import { isInMaintenance, isInStandby } from "../../core/replicated/apply.ts"
 import { impairmentIn } from "../../core/replicated/cause.ts"
@@ -65,8 +56,8 @@ import type { StartHold } from "../../core/step/start-hold.ts"
 import { nameOf } from "../../core/step/step.ts"
 import { type FaultyDisk, faultyDisks } from "../../core/ticket/reports/disks.ts"
 import { witnessPathAt } from "../../core/ticket/reports/standby-reports.ts"
-import { holderHeard, type TicketStatus, ticketStatus } from "../../core/ticket/reports/status.ts"
-import { holdsTicket, needsTicket } from "../../core/ticket/votes.ts"
+import { holderHeard } from "../../core/ticket/reports/status.ts"
+import { holdsTicket } from "../../core/ticket/votes.ts"
 import { type AbilityStatus, abilityStatus } from "../forecast/unable-nodes.ts"
 import { type ForceStatus, forceStatus } from "./force.ts"
 import { type RingKeyStatus, ringKeyStatus } from "./key-rotation.ts"
@@ -82,6 +73,7 @@ import {
 } from "./links.ts"
 import { type OrderStatus, ordersStatus } from "./orders.ts"
 import { forecastStatus, type Outlook, withLazyForecast } from "./outlook.ts"
+import { type RightsStatus, rightsStatus } from "./rights.ts"
 import { type FlappingNode, flappingNodes, type Unheard } from "./ring-trouble.ts"
 
 export interface NodeHealth {
@@ -129,20 +121,7 @@ export interface NodeStatus extends GateStatus, LeftoverStatus, ForceStatus, Par
     | undefined
   /** Nodes that keep breaking the ring (SPEC R17). Older agents do not send it. */
   readonly flapping?: readonly FlappingNode[]
-  readonly rights: {
-    readonly ring_lease_ms: number | undefined
-    readonly active_in_ms: number
-    readonly voice: {
-      readonly held: boolean
-      readonly by: string
-      readonly remaining_ms: number | undefined
-      readonly epoch: number
-      readonly witness_vote_free_in_ms?: number | undefined
-      /** Members that have no vote because they have lost their record (SPEC V12). Left out for none. */
-      readonly without_record?: readonly string[]
-    }
-    readonly mandates: readonly TicketStatus[]
-  }
+  readonly rights: RightsStatus
   readonly witness: {
     readonly state: "none" | "ok" | "unreachable" | "unknown" | "quarantined"
     readonly reporter: string | undefined
@@ -358,31 +337,6 @@ function ownFaults(node: NodeState): Pick<NodeStatus, `${"clock" | "file"}_probl
 function eventsStatus(events: NodeState["recent"]): NodeStatus["events"] {
   return events.map(({ at, ...event }) => ({ at_ms: at, ...event }))
 }
-
-function rightsStatus(node: NodeState, now: Instant): NodeStatus["rights"] {
-  const { view } = node
-  const until = quorumUntil(node)
-  const forgetful = view?.recordLost.filter((id) => !view.voters.includes(id)) ?? []
-  const by =
-    view === undefined || view.standing.kind === "minority" ? "nobody" : standings[view.standing.kind]
-  return {
-    ring_lease_ms: remaining(now, node.ring?.lease),
-    active_in_ms: view === undefined ? 0 : (remaining(now, view.activateAt) ?? 0),
-    voice: {
-      held: hasQuorum(node, now),
-      by: view?.isForced === true ? "force" : by,
-      remaining_ms: remaining(now, until),
-      epoch: Math.max(view?.voice.epoch ?? 0, node.ordered.voiceEpoch),
-      witness_vote_free_in_ms: quorumVoteFreeIn(node, now),
-      ...(forgetful.length > 0 && { without_record: forgetful.map((id) => nameOf(node, id)) }),
-    },
-    mandates: [...node.tickets.values()]
-      .filter((state) => needsTicket(node, state.ticket))
-      .map((state) => ticketStatus(node, state, now)),
-  }
-}
-
-const standings = { "majority-alone": "majority", "needs-witness": "witness" } as const
 
 const uplinks = { ok: "ok", failing: "unreachable", unknown: "unknown" } as const
 

@@ -110,6 +110,9 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
   if (status.membership !== "operational")
     return noRights(problemOf({ code: "no-ring", membership: status.membership }), ...faultsIn(answer, from))
   if (!status.rights.voice.held) {
+    const added = status.rights.voice.outdated_by
+    // All other faults follow from the old file, and their advice would mislead.
+    if (added !== undefined) return noRights(problemOf({ code: "added-node-heard", ...added }, from))
     // The refusal is listed as a separate fault, with the right advice.
     const { reason } = status.witness
     const isRefused = ["refused:counter-not-rising", "node-runs-elsewhere", "restored"].includes(reason ?? "")

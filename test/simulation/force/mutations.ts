@@ -177,7 +177,7 @@ export const forceMutations: readonly Mutation[] = [
   ),
   missedIn("force-stranger-ignored", "[FQ18] they wait for it although its id has a successor", [
     "recovery/forced.ts",
-    "hearsForcedStranger === true",
+    "hearsStranger === true",
     "false",
   ]),
   missedIn("force-stranger-late", "[FQ18] a whole site waits for the first hello of a removed node", [

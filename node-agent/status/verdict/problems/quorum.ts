@@ -34,6 +34,15 @@ export const quorumProblems = {
       remedy`This node was probably removed. Run ${command("quorumbeat status")} on a node that runs the services. If that does not list this node, uninstall Quorumbeat here.`,
     paging: pages("witness-unreachable", thisNode),
   }),
+  "added-node-heard": entry<{ id: number; version: number }>({
+    means: "The node hears a node that joined after its own configuration was written.",
+    severity: "outage",
+    text: ({ id, version }, from) =>
+      `${from.node} may not run services, because its configuration is outdated: it lacks the node with id ${id}, which was heard with version ${version}`,
+    fix: () =>
+      "This machine was probably restored from before that node joined. Stop the agent, copy cluster.toml from that node, delete state.json, and start the agent. If that node no longer belongs to the cluster, stop its agent instead, and restart the agent here.",
+    paging: pages("voice-lost", thisSite),
+  }),
   "no-ring": entry<{ membership: string }>({
     means: "The node is forming or leaving a ring.",
     severity: "outage",

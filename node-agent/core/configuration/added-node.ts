@@ -1,0 +1,53 @@
+/**
+ * A machine that was restored to a time before other nodes joined its site (SPEC LC32).
+ *
+ * If its old configuration gives it a majority alone, it would run the services beside those nodes. It has no
+ * session with them, but it gets their hellos, which name their configuration. No node can have been added
+ * without this one, so such a hello proves that this node has gone back in time. It then withholds its vote.
+ */
+
+import { viewStanding } from "../../../protocol/configuration/votes.ts"
+import { after, type Instant, millis } from "../../../protocol/units.ts"
+import { enterGather } from "../ring/membership.ts"
+import { helloSilence } from "../ring/peers.ts"
+import { log } from "../step/step.ts"
+import type { ChangeState, ChangeStep, ConfigurationState } from "./state.ts"
+
+/** The pause between two hellos to a silent peer, and a margin. */
+const helloWait = millis(helloSilence + 1_000)
+
+/** The node for which this one withholds its vote. It still counts when silent, since it may be rebooting. */
+export function addedNodeOf({ config, configuration }: ChangeState): ConfigurationState["addedNode"] {
+  return configuration.addedNode?.outdated === config.checksum ? configuration.addedNode : undefined
+}
+
+/** Checks the hello of an unknown node, if one has arrived in this step. */
+export function yieldToAddedNode(step: ChangeStep): void {
+  const { node, now } = step
+  const { config, configuration, links, self, membership, leaving } = node
+  const { id, at, inUse } = links.stranger ?? {}
+  if (id === undefined || at !== now || inUse === undefined || addedNodeOf(node) !== undefined) return
+  if (viewStanding(config, self.site, [self.id]).kind !== "majority-alone") return
+  // The change that is in progress here may be the one that adds the node.
+  if (configuration.prepared !== undefined || configuration.adopting !== undefined) return
+  const { version, isQuorate } = inUse
+  // Files that were edited during a full cluster stop may all have the same version.
+  const isCompeting = isQuorate && version >= config.version
+  // A machine without quorum must not stop running services: an operator may have gone back on purpose.
+  const isNewer = version > config.version && node.actedAt === undefined
+  if (!isCompeting && !isNewer) return
+  node.configuration = { ...configuration, addedNode: { id, version, outdated: config.checksum } }
+  log(step, "error", "configuration-outdated", { node: id, version })
+  if (membership.kind !== "booting" && leaving !== "departed")
+    enterGather(step, "configuration-outdated", undefined)
+}
+
+/**
+ * Until when the only node of a site listens for hellos after its start. It need not wait if it shares every
+ * ticket with another site, because no voter gives a ticket to an older configuration (SPEC LC6.7, W14).
+ */
+export function listensUntil({ config, self, runningSince }: ChangeState): Instant {
+  const isOnlyNode = config.nodes.every(({ id, site }) => site !== self.site || id === self.id)
+  const hasOwnTicket = config.tickets.some(({ sites }) => sites.every((site) => site === self.site))
+  return isOnlyNode && hasOwnTicket ? after(runningSince, helloWait) : runningSince
+}

@@ -1,0 +1,54 @@
+/** The part of the status that says what a node may do: its ring lease, its quorum and its tickets. */
+
+import { type Instant, type NodeId, remaining } from "../../../protocol/units.ts"
+import { addedNodeOf } from "../../core/configuration/added-node.ts"
+import { hasQuorum, quorumUntil } from "../../core/quorum/rights.ts"
+import { quorumVoteFreeIn } from "../../core/quorum/watch.ts"
+import type { NodeState } from "../../core/state.ts"
+import { nameOf } from "../../core/step/step.ts"
+import { type TicketStatus, ticketStatus } from "../../core/ticket/reports/status.ts"
+import { needsTicket } from "../../core/ticket/votes.ts"
+
+export interface RightsStatus {
+  readonly ring_lease_ms: number | undefined
+  readonly active_in_ms: number
+  readonly voice: {
+    readonly held: boolean
+    readonly by: string
+    readonly remaining_ms: number | undefined
+    readonly epoch: number
+    readonly witness_vote_free_in_ms?: number | undefined
+    /** Members that have no vote because they have lost their record (SPEC V12). Left out for none. */
+    readonly without_record?: readonly string[]
+    /** The node, unknown to this one, that shows its configuration to be outdated (SPEC LC32). */
+    readonly outdated_by?: { readonly id: NodeId; readonly version: number }
+  }
+  readonly mandates: readonly TicketStatus[]
+}
+
+export function rightsStatus(node: NodeState, now: Instant): RightsStatus {
+  const { view } = node
+  const until = quorumUntil(node)
+  const forgetful = view?.recordLost.filter((id) => !view.voters.includes(id)) ?? []
+  const added = addedNodeOf(node)
+  const by =
+    view === undefined || view.standing.kind === "minority" ? "nobody" : standings[view.standing.kind]
+  return {
+    ring_lease_ms: remaining(now, node.ring?.lease),
+    active_in_ms: view === undefined ? 0 : (remaining(now, view.activateAt) ?? 0),
+    voice: {
+      held: hasQuorum(node, now),
+      by: view?.isForced === true ? "force" : by,
+      remaining_ms: remaining(now, until),
+      epoch: Math.max(view?.voice.epoch ?? 0, node.ordered.voiceEpoch),
+      witness_vote_free_in_ms: quorumVoteFreeIn(node, now),
+      ...(forgetful.length > 0 && { without_record: forgetful.map((id) => nameOf(node, id)) }),
+      ...(added && { outdated_by: { id: added.id, version: added.version } }),
+    },
+    mandates: [...node.tickets.values()]
+      .filter((state) => needsTicket(node, state.ticket))
+      .map((state) => ticketStatus(node, state, now)),
+  }
+}
+
+const standings = { "majority-alone": "majority", "needs-witness": "witness" } as const

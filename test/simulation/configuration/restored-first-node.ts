@@ -1,0 +1,165 @@
+/** The first node of a cluster is reverted to a snapshot from the time when it was the only one (SPEC LC32). */
+
+import { nodeId } from "../../../protocol/units.ts"
+import { accepted, type Plain, parse, witness } from "../../support/config-builder.ts"
+import { change, changeableWorld, cluster, install } from "../../support/configurations.ts"
+import { patch } from "../../support/removed-rules.ts"
+import { answerStrangers } from "../force/strangers.ts"
+import type { Mutation } from "../mutations.ts"
+import { ledger } from "../replicas/setup.ts"
+import type { World } from "../world/world.ts"
+
+export interface Restore {
+  readonly seed: number
+  /** A pair with a witness, by live changes. Or three nodes without a witness, by files that keep version 1. */
+  readonly grownBy: "live changes" | "files"
+  readonly state: "old" | "lost"
+  /** How long the machine was off, in ms. */
+  readonly away: number
+}
+
+const alone = ({ grownBy }: Restore): Plain => cluster(1, 1, grownBy === "files" ? {} : { witness })
+
+function grownLive(world: World): World {
+  const [first, second] = cluster(2, 2).node as readonly Plain[]
+  const joining = { ...cluster(2, 2), node: [{ ...first, votes: 2 }, second] }
+  change(world, 1, joining)
+  install(world, joining, 2)
+  world.start(2)
+  world.run(10_000)
+  change(world, 1, cluster(2, 3))
+  return world
+}
+
+function started(file: Plain, seed: number): World {
+  const world = changeableWorld(file, seed)
+  world.start()
+  world.run(10_000)
+  return world
+}
+
+/** n1 is off and reverted, another node runs the service, and n1 cannot reach the witness. */
+export function reverted(restore: Restore): World {
+  const { seed, grownBy, state, away } = restore
+  const first = started(alone(restore), seed)
+  const snapshot = first.snapshot(1, ledger)
+  const world = grownBy === "files" ? started(cluster(3, 1, {}), seed) : grownLive(first)
+  answerStrangers(world)
+  world.run(10_000)
+  world.revert(snapshot, "data-and-state")
+  if (state === "lost") world.loseDisk(1)
+  world.host(1).config = accepted(parse(alone(restore)))
+  world.cut(1, "@witness")
+  if (!world.runUntil(() => world.active(ledger).length === 1, 60_000)) throw new Error("no failover")
+  world.run(away)
+  return world
+}
+
+export const runsOnFirst = (world: World): boolean => world.active(ledger).includes(nodeId(1))
+
+/** What went wrong within a minute, in which n1 must start nothing. */
+export function faultOfReturn(world: World): string | undefined {
+  return world.runUntil(() => runsOnFirst(world), 60_000) ? "n1 started the service" : world.violations[0]
+}
+
+const usual: Restore = { seed: 1, grownBy: "live changes", state: "old", away: 10_000 }
+
+/** Plays the course at every phase of the other nodes' hellos. */
+function atEveryPhase(restore: Restore, play: (world: World) => string | undefined) {
+  const aways = [10_000, 10_400, 10_800, 11_200, 11_600]
+  return () => aways.map((away) => play(reverted({ ...restore, away }))).find((fault) => fault !== undefined)
+}
+
+function boots(world: World): string | undefined {
+  world.start(1)
+  return faultOfReturn(world)
+}
+
+function getsAddressLate(world: World): string | undefined {
+  world.start(1)
+  Object.assign(world.core(1), { startHold: { kind: "no-ring-address", detail: "10.0.0.1" } })
+  world.run(8_000)
+  if (world.core(1).links.stranger !== undefined) return "n1 read a hello while it was held"
+  world.event(nodeId(1), { kind: "hold-changed", hold: undefined })
+  return faultOfReturn(world)
+}
+
+function meetsNodeWithoutQuorum(world: World): string | undefined {
+  world.cut(2, "@witness")
+  world.run(60_000)
+  return boots(world)
+}
+
+function outlivesOtherNode(world: World): string | undefined {
+  world.start(1)
+  world.after(5_000, () => world.powerOff(2))
+  return faultOfReturn(world)
+}
+
+/** n1 acts while it hears nobody, which nothing can prevent. */
+function getsNetworkLate(world: World): string | undefined {
+  world.tolerate(() => true)
+  world.cut(1, 2)
+  world.start(1)
+  if (!world.runUntil(() => runsOnFirst(world), 30_000)) return "n1 did not start the service"
+  world.heal()
+  world.cut(1, "@witness")
+  world.run(10_000)
+  return `${world.active(ledger)}` === "2" ? undefined : `the service runs on ${world.active(ledger)}`
+}
+
+const layout = "1x2"
+
+export const restoreSchedules = {
+  "first-node-reverted": { layout, play: atEveryPhase(usual, boots) },
+  "first-node-reverted-files": { layout, play: atEveryPhase({ ...usual, grownBy: "files" }, boots) },
+  "first-node-reverted-held": { layout, play: atEveryPhase(usual, getsAddressLate) },
+  "first-node-reverted-no-quorum": { layout, play: () => meetsNodeWithoutQuorum(reverted(usual)) },
+  "first-node-reverted-silence": { layout, play: () => outlivesOtherNode(reverted(usual)) },
+  "first-node-reverted-cut": { layout, play: () => getsNetworkLate(reverted(usual)) },
+} as const
+
+function without(
+  name: string,
+  rule: string,
+  [file, find, replace]: readonly [string, string, string],
+  schedule: keyof typeof restoreSchedules,
+): Mutation {
+  const patches = [patch(`node-agent/core/${file}`, find, replace)]
+  return { name, rule: `[LC32] ${rule}`, patches, shown: { by: "schedule", schedule } }
+}
+
+const rules = "configuration/added-node.ts"
+
+export const restoreMutations: readonly Mutation[] = [
+  without(
+    "added-node-not-awaited",
+    "the only node of a site listens before it acts",
+    [rules, "isOnlyNode && hasOwnTicket", "false"],
+    "first-node-reverted",
+  ),
+  without(
+    "added-node-same-version",
+    "a node with quorum counts although its file has the same version",
+    [rules, "version >= config.version", "version > config.version"],
+    "first-node-reverted-files",
+  ),
+  without(
+    "added-node-missed-while-held",
+    "the wait begins when a start hold ends",
+    ["step/start-hold.ts", "forgetUptimeBefore(step, step.now)", ""],
+    "first-node-reverted-held",
+  ),
+  without(
+    "added-node-without-quorum",
+    "a newer configuration counts although its node has no quorum",
+    [rules, "!isCompeting && !isNewer", "!isCompeting"],
+    "first-node-reverted-no-quorum",
+  ),
+  without(
+    "added-node-too-late",
+    "a node that has acted yields to one with quorum",
+    [rules, "!isCompeting && !isNewer", "!isNewer"],
+    "first-node-reverted-cut",
+  ),
+]
