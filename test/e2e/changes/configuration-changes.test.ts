@@ -156,6 +156,29 @@ describe("a cluster that was never changed live", () => {
     for (const member of running(2)) member.start()
     await settledAt(2, 2)
   })
+
+  it("[LC32] a node whose older file lists no other node gives up its quorum when it hears one", async () => {
+    const [agent, other] = [lab.agent("a1"), lab.agent("a2")]
+    const { configFile } = lab.cluster.layout
+    await agent.stop(timeout)
+    await lab.settled([other])
+    const before = lab.owner()
+    rmSync(join(agent.node.stateDirectory, "state.json"))
+    writeFileSync(configFile, of(1, 1))
+    agent.start()
+    await lab.statusWhen(
+      agent,
+      "no quorum, because of the other node",
+      ({ rights: { voice } }) => !voice.held && voice.outdated_by?.version === 2,
+    )
+    await lab.undisturbed(before, 4_000)
+    expect((await agent.complaints()).join()).toContain("its configuration is outdated")
+    await agent.stop(timeout)
+    writeFileSync(configFile, of(2, 2))
+    rmSync(join(agent.node.stateDirectory, "state.json"))
+    agent.start()
+    await settledAt(2, 2)
+  })
 })
 
 describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {

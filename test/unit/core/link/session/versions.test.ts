@@ -24,6 +24,15 @@ describe("[N1] a hello", () => {
     expect(parseHello(encodeHello(forced))).toEqual({ kind: "ok", value: forced })
   })
 
+  test("[LC32] states the configuration in use after the byte for a force", () => {
+    const quorate = { ...ranged, inUse: { version: 0x0707_0707, isQuorate: true } }
+    expect([...encodeHello(quorate)]).toEqual([...encodeHello(ranged), 0, 2, 7, 7, 7, 7])
+    const forced = { ...ranged, isForced: true, inUse: { version: 258, isQuorate: false } } as const
+    for (const each of [quorate, forced])
+      expect(parseHello(encodeHello(each))).toEqual({ kind: "ok", value: each })
+    expect(parseHello(encodeHello(quorate).slice(0, -1))).toEqual({ kind: "ok", value: ranged })
+  })
+
   test("with a reversed range, or with half a range, is malformed", () => {
     const bytes = encodeHello(ranged)
     expect(parseHello(new Uint8Array([...bytes.slice(0, 33), 3, 2]))).toMatchObject({ kind: "error" })
