@@ -57,8 +57,9 @@ export async function orderStep(order: Order): Promise<void> {
     // A lone node asks the witness again after each step.
     const isRejoining = refusal.reason === "no-quorum" && status.configuration.unfinished !== undefined
     const mayPass = refusal.reason === "no-witness" && performance.now() < deadline - timeout + witnessTimeout
-    if (!(transient.includes(refusal.reason) || isRejoining || mayPass) || performance.now() > deadline)
-      throw refusal
+    const isTransient = transient.includes(refusal.reason) || isRejoining || mayPass
+    const waitsUntil = result.awaitsVote ? deadline + step.from.timings.mandateTtl : 0
+    if (performance.now() > Math.max(waitsUntil, isTransient ? deadline : 0)) throw refusal
     await sleep(300)
   }
 }

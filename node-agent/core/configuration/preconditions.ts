@@ -64,11 +64,7 @@ export function refusalOf(
       "settling",
       `leases with the old timings have not expired: try again in ${Math.ceil(elapsed(now, configuration.settledAt) / 1000)} s`,
     )
-  if (!keepsStanding(node, next, view))
-    return refused(
-      "no-quorum-after",
-      `the current members would have no quorum under the new configuration: ${quorumAdvice(node, next, view)}`,
-    )
+  if (!keepsStanding(node, next, view)) return refusalOfQuorum(node, next, view)
   const needsAllSites = change.needsAllSites || bringsBackOtherwise(node, next)
   return (
     refusalOfDestroyed(node, destroyed) ??
@@ -91,16 +87,19 @@ function keepsStanding(node: ChangeState, next: ClusterConfig, view: View): bool
   return stricter(view.standing, standingBy(next, node, view)).kind === view.standing.kind
 }
 
-function quorumAdvice(node: ChangeState, next: ClusterConfig, view: View): string {
+function refusalOfQuorum(node: ChangeState, next: ClusterConfig, view: View): CommandResult {
   const { config, self } = node
+  const cause = "the current members would have no quorum under the new configuration"
   if (keepsStanding(node, next, { ...view, recordLost: [] })) {
     const names = config.nodes.filter(({ id }) => view.recordLost.includes(id)).map(({ name }) => name)
-    return `a node that is new or has lost its state gets its vote only after a wait (${names.join(", ")}), so try again shortly`
+    const wait = `a node that is new or has lost its state gets its vote only after a wait (${names.join(", ")})`
+    return { ...refused("no-quorum-after", `${cause}: ${wait}, so try again shortly`), awaitsVote: true }
   }
   const isAlone = config.nodes.filter(({ site }) => site === self.site).length === 1
-  return isAlone
+  const advice = isAlone
     ? `give ${self.name} votes = 2 in this version, and revert that once the new node is in the ring`
     : "start the others first, or replace a lost machine with quorumbeat invite --replace NODE"
+  return refused("no-quorum-after", `${cause}: ${advice}`)
 }
 
 /** An older agent would ignore the proposal, and lose its membership or its votes (SPEC LC8.8). */

@@ -58,7 +58,7 @@ export function failoverText(reason: FailoverReason, from: Viewpoint = onThisNod
     case "sites-unreachable":
       return `no node of ${reason.names.join(" or ")} that may run it is reachable`
     case "state-lost":
-      return `the vote of ${reason.names.join(" and ")} does not count yet, after a loss of state`
+      return `the vote of ${reason.names.join(" and ")} does not count yet, after a join or a loss of state`
     case "ticket-by-witness":
       return `the site has ticket ${reason.ticket} only with its vote`
     case "too-few-votes":
