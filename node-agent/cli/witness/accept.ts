@@ -11,7 +11,14 @@ export const accept = coreAction({
 the same configuration version. Otherwise services may run twice.`,
   options: confirmation,
   async command(_, status, { yes }) {
-    const { peers, witness, configuration } = await status()
+    const { peers, witness, configuration, services } = await status()
+    if (services.some(({ reason_code }) => reason_code === "configuration-outdated")) {
+      const risk =
+        "the witness knows a newer configuration than this node. Services will start here, " +
+        "and will run twice unless all nodes of that configuration are off"
+      if (yes) warn(risk)
+      else await confirmed(risk)
+    }
     if (witness.memo_refused && !yes)
       await confirmed(
         "this discards what other nodes decided without this one: commands and acknowledged writes may be lost",

@@ -126,6 +126,14 @@ it("[W23] a restored witness is accepted without a node only after a confirmatio
   expect(await run(witness, ["accept", "--yes"])).toBe(0)
 })
 
+it("[LC7] a node with an outdated file accepts the witness only after a confirmation", async () => {
+  const services = [{ name: "ledger", reason_code: "configuration-outdated" }]
+  const { asked, run } = await agent(undefined, { services, peers: [] })
+  await expect(run(witness, ["accept"])).rejects.toThrow(/newer configuration.* run twice .* add --yes/)
+  expect(asked).toEqual([])
+  expect(await run(witness, ["accept", "--yes"])).toBe(0)
+})
+
 it("a refusal ends the command with status 1 and the reason", async () => {
   const { run } = await agent({ kind: "refused", reason: "no-quorum", message: "not now" })
   const failure = await run(service, ["start", "ledger"]).catch((cause) => cause)
