@@ -150,6 +150,12 @@ export const placements: Readonly<Record<PlacementWord, Explanation>> = {
     advice:
       "Copy cluster.toml from a running node, and restart the agent. Only if all other nodes are permanently off, run `quorumbeat witness accept`.",
   },
+  "unknown-to-witness": {
+    means:
+      "The configuration lists only this node, but the witness knows the cluster with other nodes, which may be running the service.",
+    advice:
+      "If the cluster runs on other machines, uninstall Quorumbeat here. Only if they are permanently off, apply a file without `[witness]`.",
+  },
   "configuration-changing": {
     means: "The service is not started, because its configuration is about to change.",
     advice: "If it persists, `quorumbeat config resume` shows what the change is waiting for.",

@@ -51,3 +51,11 @@ export function listensUntil({ config, self, runningSince }: ChangeState): Insta
   const hasOwnTicket = config.tickets.some(({ sites }) => sites.every((site) => site === self.site))
   return isOnlyNode && hasOwnTicket ? after(runningSince, helloWait) : runningSince
 }
+
+/**
+ * Whether this machine was restored to a time before it was removed from the cluster (SPEC LC33). The
+ * remaining nodes send it no hellos, so only the witness can tell. A node that has peers learns it from them.
+ */
+export function seemsReplaced({ config, witness }: ChangeState): boolean {
+  return witness.isUnknownThere === true && config.witness !== undefined && config.nodes.length === 1
+}

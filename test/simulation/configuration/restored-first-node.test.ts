@@ -1,9 +1,11 @@
 /** [LC32] The first node returns with the files from before the others joined. */
 import { expect, test } from "vitest"
 import { judge, reasonsOf } from "../../../node-agent/status/verdict/verdict.ts"
+import { change, changeableWorld, cluster } from "../../support/configurations.ts"
 import { ledger } from "../replicas/setup.ts"
 import { answerAt } from "../world/status.ts"
 import {
+  bootsAfterRemoval,
   faultOfReturn,
   type Restore,
   restoreSchedules,
@@ -13,7 +15,7 @@ import {
 
 const usual: Restore = { seed: 1, grownBy: "live changes", state: "old", away: 10_000 }
 
-test.each(Object.entries(restoreSchedules))("[LC32] %s", (_, { play }) => {
+test.each(Object.entries(restoreSchedules))("[LC32] [LC33] %s", (_, { play }) => {
   expect(play()).toBeUndefined()
 })
 
@@ -63,4 +65,32 @@ test("[LC32] after a deliberate restore, a returning machine without quorum stop
   world.start(2)
   expect(world.runUntil(() => !runsOnFirst(world), 60_000)).toBe(false)
   expect(world.core(1).links.stranger?.inUse).toEqual({ version: 3, isQuorate: false })
+})
+
+test.each(["old", "lost"] as const)(
+  "[LC33] a removed node with %s state starts nothing until it gives the witness up",
+  (state) => {
+    const world = reverted({ ...usual, state })
+    expect(bootsAfterRemoval(world)).toBeUndefined()
+    expect(reasonsOf(judge(answerAt(world, 1))).join()).toContain("probably removed")
+    world.powerOff(2)
+    world.tolerate((rule) => rule !== "I1")
+    expect(change(world, 1, cluster(1, 2, {}))).toContain("version 2 is active")
+    expect(world.runUntil(() => runsOnFirst(world), 60_000)).toBe(true)
+  },
+)
+
+test("[LC33] a reply ends the hold, and a later refusal does not begin another", () => {
+  const world = changeableWorld(cluster(1, 1), 1)
+  world.uplink.refusal = "refused:unknown-key"
+  world.start()
+  expect(world.runUntil(() => runsOnFirst(world), 20_000)).toBe(false)
+  world.uplink.refusal = undefined
+  expect(world.runUntil(() => runsOnFirst(world), 120_000)).toBe(true)
+  world.uplink.refusal = "refused:unknown-key"
+  expect(world.runUntil(() => world.core(1).witness.failures > 1, 300_000)).toBe(true)
+  world.command(1, { kind: "service-stop", service: ledger })
+  expect(world.runUntil(() => !runsOnFirst(world), 20_000)).toBe(true)
+  world.command(1, { kind: "service-start", service: ledger })
+  expect(world.runUntil(() => runsOnFirst(world), 20_000)).toBe(true)
 })

@@ -1,4 +1,4 @@
-/** The first node of a cluster is reverted to a snapshot from the time when it was the only one (SPEC LC32). */
+/** The first node is reverted to a snapshot from the time when it was the only one (SPEC LC32, LC33). */
 
 import { nodeId } from "../../../protocol/units.ts"
 import { accepted, type Plain, parse, witness } from "../../support/config-builder.ts"
@@ -108,6 +108,19 @@ function getsNetworkLate(world: World): string | undefined {
   return `${world.active(ledger)}` === "2" ? undefined : `the service runs on ${world.active(ledger)}`
 }
 
+/** The cluster has removed n1, so no node calls it, and the witness refuses it. */
+export function bootsAfterRemoval(world: World, isWitnessLost = false): string | undefined {
+  const [, second] = cluster(2, 4).node as readonly Plain[]
+  change(world, 2, { ...cluster(2, 4), node: [second] })
+  if (world.core(2).config.nodes.length > 1) return "n1 was not removed"
+  // n1 keeps the quorum of its own file, so that an operator can remove the witness from it.
+  world.tolerate((rule) => rule === "I2")
+  world.heal()
+  world.uplink.refusal = "refused:unknown-key"
+  if (isWitnessLost) world.after(2_000, () => Object.assign(world.uplink, { refusal: "unreachable" }))
+  return boots(world)
+}
+
 const layout = "1x2"
 
 export const restoreSchedules = {
@@ -117,6 +130,8 @@ export const restoreSchedules = {
   "first-node-reverted-no-quorum": { layout, play: () => meetsNodeWithoutQuorum(reverted(usual)) },
   "first-node-reverted-silence": { layout, play: () => outlivesOtherNode(reverted(usual)) },
   "first-node-reverted-cut": { layout, play: () => getsNetworkLate(reverted(usual)) },
+  "first-node-removed": { layout, play: () => bootsAfterRemoval(reverted(usual)) },
+  "first-node-removed-witness-lost": { layout, play: () => bootsAfterRemoval(reverted(usual), true) },
 } as const
 
 function without(
@@ -126,7 +141,7 @@ function without(
   schedule: keyof typeof restoreSchedules,
 ): Mutation {
   const patches = [patch(`node-agent/core/${file}`, find, replace)]
-  return { name, rule: `[LC32] ${rule}`, patches, shown: { by: "schedule", schedule } }
+  return { name, rule, patches, shown: { by: "schedule", schedule } }
 }
 
 const rules = "configuration/added-node.ts"
@@ -134,32 +149,38 @@ const rules = "configuration/added-node.ts"
 export const restoreMutations: readonly Mutation[] = [
   without(
     "added-node-not-awaited",
-    "the only node of a site listens before it acts",
+    "[LC32] the only node of a site listens before it acts",
     [rules, "isOnlyNode && hasOwnTicket", "false"],
     "first-node-reverted",
   ),
   without(
     "added-node-same-version",
-    "a node with quorum counts although its file has the same version",
+    "[LC32] a node with quorum counts although its file has the same version",
     [rules, "version >= config.version", "version > config.version"],
     "first-node-reverted-files",
   ),
   without(
     "added-node-missed-while-held",
-    "the wait begins when a start hold ends",
+    "[LC32] the wait begins when a start hold ends",
     ["step/start-hold.ts", "forgetUptimeBefore(step, step.now)", ""],
     "first-node-reverted-held",
   ),
   without(
     "added-node-without-quorum",
-    "a newer configuration counts although its node has no quorum",
+    "[LC32] a newer configuration counts although its node has no quorum",
     [rules, "!isCompeting && !isNewer", "!isCompeting"],
     "first-node-reverted-no-quorum",
   ),
   without(
     "added-node-too-late",
-    "a node that has acted yields to one with quorum",
+    "[LC32] a node that has acted yields to one with quorum",
     [rules, "!isCompeting && !isNewer", "!isNewer"],
     "first-node-reverted-cut",
+  ),
+  without(
+    "removed-first-node-acts",
+    "[LC33] the only node of a configuration assigns no service while the witness does not know it",
+    [rules, "witness.isUnknownThere === true", "false"],
+    "first-node-removed",
   ),
 ]

@@ -149,7 +149,8 @@ export const unable: Readonly<Record<Exclude<Cause, "probe-failed" | "left-alone
   },
   "address-in-use": {
     means: "Another machine is already using the virtual IP.",
-    advice: "Find that machine with `arping` and remove the address there.",
+    advice:
+      "Find that machine with `arping`. If it runs this service, check whether this node still belongs to the cluster. Otherwise remove the address there.",
   },
   "own-address": {
     means: "The node has the virtual IP, but the agent did not add it.",
