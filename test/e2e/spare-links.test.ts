@@ -38,20 +38,7 @@ afterAll(() => cable?.remove())
 
 /** Processes of the agents for one kind of spare link. */
 function processesFor(kind: "serial" | "disk"): readonly number[] {
-  const agents = lab.cluster.agents.map(({ pid }) => pid)
-  return readdirSync("/proc")
-    .filter((name) => /^\d+$/.test(name))
-    .map(Number)
-    .filter((pid) => {
-      try {
-        const command = readFileSync(`/proc/${pid}/cmdline`, "utf8")
-        const parent = Number(readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ")[1])
-        return agents.includes(parent) && command.includes(`spare-link\0{"kind":"${kind}"`)
-      } catch {
-        // The process has ended since.
-        return false
-      }
-    })
+  return lab.cluster.agents.flatMap((agent) => agent.spareLinkPids(kind))
 }
 
 const ringOf = async (name: string) => (await lab.presentStatusOf(lab.agent(name))).ring

@@ -4,6 +4,7 @@
  */
 
 import { type ChildProcess, spawn } from "node:child_process"
+import { constants } from "node:os"
 import { Duplex } from "node:stream"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { diskTimeMax, formatSpareLink, spareTimings } from "../../../protocol/configuration/spare-links.ts"
@@ -36,11 +37,25 @@ const restartAfter = 2_000
 const hangsAfter = 5
 const startHangsAfter = 20
 
+/**
+ * A shell at normal priority is the parent of the process (SPEC SL8). While Linux reaps a process, it
+ * busy-waits for the last thread to finish exiting. The agent would preempt that thread, and on one CPU it
+ * would wait forever. Like the process, the shell outlasts the signals that stop the agent. Its own messages
+ * stay out of the log.
+ */
+const parentScript = 'trap : HUP INT TERM; exec 4>&2 2>/dev/null; (exec "$@" 2>&4 4>&-); exit $?'
+
 export function spawnSpareLink(program: readonly string[], parameters: readonly string[]): ChildProcess {
-  const [executable = process.execPath, ...own] = program
-  return spawn(executable, [...own, spareSubcommand, ...parameters], {
+  const command = [...program, spareSubcommand, ...parameters]
+  return spawn("/bin/sh", ["-c", parentScript, "quorumbeat-link", ...command], {
     stdio: ["ignore", "ignore", "inherit", "pipe"],
   })
+}
+
+/** The shell reports a signal as 128 plus its number. */
+function causeOfExit(status: number | null): string {
+  const [signal] = Object.entries(constants.signals).find(([, number]) => 128 + number === status) ?? []
+  return signal ?? String(status)
 }
 
 export class SpareLinks {
@@ -170,7 +185,9 @@ class SpareLink {
     const socket = child.stdio[spareDescriptor]
     this.#child = child
     child.on("error", ({ message }) => this.#ended(child, message))
-    child.on("exit", (status, signal) => this.#ended(child, `its process exited (${signal ?? status})`))
+    child.on("exit", (status, signal) =>
+      this.#ended(child, `its process exited (${signal ?? causeOfExit(status)})`),
+    )
     if (!(socket instanceof Duplex)) return
     this.#socket = socket
     const reader = new MessageReader((message) => {
@@ -187,6 +204,8 @@ class SpareLink {
 
   #ended(child: ChildProcess, reason: string): void {
     if (child !== this.#child) return
+    // If only the shell was killed, this ends the process.
+    this.#socket?.destroy()
     this.#child = undefined
     this.#socket = undefined
     this.#silentChecks = 0

@@ -1,7 +1,7 @@
 // A shared disk that hangs, and one that is too slow. strace delays the writes of one node's disk process.
 
 import { spawn } from "node:child_process"
-import { readFileSync, truncateSync, writeFileSync } from "node:fs"
+import { truncateSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
 import { useLab } from "../lab.ts"
@@ -29,9 +29,7 @@ it.each([
   async (_name, delay, fault) => {
     await lab.cluster.healthy(60_000)
     const a1 = lab.agent("a1")
-    const pid = a1.machine
-      .processes()
-      .find((each) => readFileSync(`/proc/${each}/cmdline`, "utf8").includes('{"kind":"disk"'))
+    const [pid] = a1.spareLinkPids("disk")
     const inject = ["-e", "trace=pwrite64", "-e", `inject=pwrite64:delay_enter=${delay}`]
     const strace = spawn("strace", ["-p", String(pid), ...inject], { stdio: "ignore" })
     onTestFinished(() => void strace.kill("SIGKILL"))

@@ -1,7 +1,7 @@
 // The processes of a heartbeat disk, from this version and from 0.4.0, on a real disk image. The test takes the
 // place of their agents.
 
-import { execFileSync, spawnSync } from "node:child_process"
+import { execFileSync, spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs"
 import type { Socket } from "node:net"
@@ -9,7 +9,7 @@ import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
 import { encodeMessage, MessageReader } from "../../../node-agent/host/spares/messages.ts"
-import { spareDescriptor, spawnSpareLink } from "../../../node-agent/host/spares/spare-links.ts"
+import { spareDescriptor } from "../../../node-agent/host/spares/spare-links.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { useRelease } from "./release.ts"
 
@@ -37,7 +37,10 @@ function start(program: string, device: string, self: number) {
     peers: [3 - self],
     scheduling: "none",
   }
-  const child = spawnSpareLink([process.execPath, program], [JSON.stringify(setup)])
+  // Without the shell that an agent puts in between, so that `stop` kills the process itself.
+  const child = spawn(process.execPath, [program, "spare-link", JSON.stringify(setup)], {
+    stdio: ["ignore", "ignore", "inherit", "pipe"],
+  })
   const socket = child.stdio[spareDescriptor] as Socket
   const state = { received: 0, fault: "" }
   const reader = new MessageReader((message) => {
