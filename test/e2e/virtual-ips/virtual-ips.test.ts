@@ -3,6 +3,7 @@
 import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
+import { isClusterAddress } from "../../../node-agent/host/files/address-record.ts"
 import { until, useLinkedNodes } from "../../support/virtual-ips/linked-nodes.ts"
 
 const nodes = ["a1", "a2", "a3"]
@@ -36,6 +37,9 @@ it("[G8] an address that a node had first stays, and passes the gate unless anot
   expect([has(node, ipv4), passes(node)]).toEqual([true, false])
   ip(node, `addr del ${ipv4}/24 dev eth0`)
   await ownerAmong(nodes)
+  // The agent looks once a second, so the status can show the deletion before the record does.
+  const { stateDirectory } = lab.cluster.agent(node).node
+  await until("the address is recorded as the cluster's", () => isClusterAddress(stateDirectory, ipv4))
 })
 
 it("[G8] an address that is added on a standby stays closed, also after the loss of the gate's tables", async () => {
