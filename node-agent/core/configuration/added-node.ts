@@ -13,8 +13,8 @@ import { helloSilence } from "../ring/peers.ts"
 import { log } from "../step/step.ts"
 import type { ChangeState, ChangeStep, ConfigurationState } from "./state.ts"
 
-/** The pause between two hellos to a silent peer, and a margin. */
-const helloWait = millis(helloSilence + 1_000)
+/** The time until a peer regards this node as silent, the pause until its next hello, and a margin. */
+const helloWait = millis(2 * helloSilence + 1_000)
 
 /** The node for which this one withholds its vote. It still counts when silent, since it may be rebooting. */
 export function addedNodeOf({ config, configuration }: ChangeState): ConfigurationState["addedNode"] {

@@ -16,6 +16,8 @@ export interface Restore {
   readonly state: "old" | "lost"
   /** How long the machine was off, in ms. */
   readonly away: number
+  /** How long the grown cluster ran before, in ms. */
+  readonly ran?: number
 }
 
 const alone = ({ grownBy }: Restore): Plain => cluster(1, 1, grownBy === "files" ? {} : { witness })
@@ -40,12 +42,12 @@ function started(file: Plain, seed: number): World {
 
 /** n1 is off and reverted, another node runs the service, and n1 cannot reach the witness. */
 export function reverted(restore: Restore): World {
-  const { seed, grownBy, state, away } = restore
+  const { seed, grownBy, state, away, ran = 10_000 } = restore
   const first = started(alone(restore), seed)
   const snapshot = first.snapshot(1, ledger)
   const world = grownBy === "files" ? started(cluster(3, 1, {}), seed) : grownLive(first)
   answerStrangers(world)
-  world.run(10_000)
+  world.run(ran)
   world.revert(snapshot, "data-and-state")
   if (state === "lost") world.loseDisk(1)
   world.host(1).config = accepted(parse(alone(restore)))
@@ -68,6 +70,12 @@ const usual: Restore = { seed: 1, grownBy: "live changes", state: "old", away: 1
 function atEveryPhase(restore: Restore, play: (world: World) => string | undefined) {
   const aways = [10_000, 10_400, 10_800, 11_200, 11_600]
   return () => aways.map((away) => play(reverted({ ...restore, away }))).find((fault) => fault !== undefined)
+}
+
+/** A virtual machine returns from a snapshot at once, when the others do not yet regard it as silent. */
+function returnsAtOnce(): string | undefined {
+  const runs = Array.from({ length: 10 }, (_, index) => 10_000 + 200 * index)
+  return runs.map((ran) => boots(reverted({ ...usual, grownBy: "files", away: 0, ran }))).find(Boolean)
 }
 
 function boots(world: World): string | undefined {
@@ -126,6 +134,7 @@ const layout = "1x2"
 export const restoreSchedules = {
   "first-node-reverted": { layout, play: atEveryPhase(usual, boots) },
   "first-node-reverted-files": { layout, play: atEveryPhase({ ...usual, grownBy: "files" }, boots) },
+  "first-node-reverted-at-once": { layout, play: returnsAtOnce },
   "first-node-reverted-held": { layout, play: atEveryPhase(usual, getsAddressLate) },
   "first-node-reverted-no-quorum": { layout, play: () => meetsNodeWithoutQuorum(reverted(usual)) },
   "first-node-reverted-silence": { layout, play: () => outlivesOtherNode(reverted(usual)) },
@@ -152,6 +161,12 @@ export const restoreMutations: readonly Mutation[] = [
     "[LC32] the only node of a site listens before it acts",
     [rules, "isOnlyNode && hasOwnTicket", "false"],
     "first-node-reverted",
+  ),
+  without(
+    "added-node-awaited-briefly",
+    "[LC32] the wait covers the time until the others regard the node as silent",
+    [rules, "2 * helloSilence", "helloSilence"],
+    "first-node-reverted-at-once",
   ),
   without(
     "added-node-same-version",
