@@ -7,14 +7,11 @@
  */
 
 import { viewStanding } from "../../../protocol/configuration/votes.ts"
-import { after, type Instant, millis } from "../../../protocol/units.ts"
+import { after, type Instant } from "../../../protocol/units.ts"
 import { enterGather } from "../ring/membership.ts"
-import { helloSilence } from "../ring/peers.ts"
 import { log } from "../step/step.ts"
+import { listenTimeOf } from "../ticket/listen-time.ts"
 import type { ChangeState, ChangeStep, ConfigurationState } from "./state.ts"
-
-/** The time until a peer regards this node as silent, the pause until its next hello, and a margin. */
-const helloWait = millis(2 * helloSilence + 1_000)
 
 /** The node for which this one withholds its vote. It still counts when silent, since it may be rebooting. */
 export function addedNodeOf({ config, configuration }: ChangeState): ConfigurationState["addedNode"] {
@@ -42,14 +39,9 @@ export function yieldToAddedNode(step: ChangeStep): void {
     enterGather(step, "configuration-outdated", undefined)
 }
 
-/**
- * Until when the only node of a site listens for hellos after its start. It need not wait if it shares every
- * ticket with another site, because no voter gives a ticket to an older configuration (SPEC LC6.7, W14).
- */
+/** Until when this node listens for hellos after its start, instead of acting. */
 export function listensUntil({ config, self, runningSince }: ChangeState): Instant {
-  const isOnlyNode = config.nodes.every(({ id, site }) => site !== self.site || id === self.id)
-  const hasOwnTicket = config.tickets.some(({ sites }) => sites.every((site) => site === self.site))
-  return isOnlyNode && hasOwnTicket ? after(runningSince, helloWait) : runningSince
+  return after(runningSince, listenTimeOf(config, self.site))
 }
 
 /**

@@ -40,6 +40,7 @@ import { waitedOut } from "../quorum/watch.ts"
 import { hasUnreadOrders } from "../step/order-state.ts"
 import { cannotRunServices } from "./edited-services.ts"
 import { moveOf } from "./in-sync-sites.ts"
+import { listenTimeOf } from "./listen-time.ts"
 import { isStopping } from "./moving.ts"
 import { claimsLast, takeoversOfTicket } from "./reports/standby-reports.ts"
 import { boundTo } from "./site-vote.ts"
@@ -142,15 +143,19 @@ const heartbeatsMissing = 3
  * `isLast`, this site waits for the turns of all sites.
  */
 export function claimFrom(node: TicketsState, state: TicketState, isLast: boolean): Instant {
-  const preferredHeardSince = sitesOf(node, state)
+  const preferredAbleFrom = sitesOf(node, state)
     .slice(0, rankOf(node, state))
     .flatMap((site) => {
       const other = node.sites.get(site)
-      return other?.silent === true ? [] : [other?.heardSince ?? instant(0)]
+      if (other?.silent === true) return []
+      // The site may have just started, and must then listen before it can claim (SPEC LC32.3).
+      return other?.heardSince === undefined
+        ? instant(0)
+        : after(other.heardSince, listenTimeOf(node.config, site))
     })
-  const turn = isLast ? sitesOf(node, state).length : preferredHeardSince.length
+  const turn = isLast ? sitesOf(node, state).length : preferredAbleFrom.length
   const wait = millis(turn * node.config.timings.claimStagger)
-  const afterPreferred = preferredHeardSince.map((since) => after(since, wait))
+  const afterPreferred = preferredAbleFrom.map((since) => after(since, wait))
   return instant(Math.max(unseenFrom(node, state, wait), ...afterPreferred))
 }
 

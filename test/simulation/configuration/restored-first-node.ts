@@ -154,18 +154,19 @@ function without(
 }
 
 const rules = "configuration/added-node.ts"
+const listening = "ticket/listen-time.ts"
 
 export const restoreMutations: readonly Mutation[] = [
   without(
     "added-node-not-awaited",
     "[LC32] the only node of a site listens before it acts",
-    [rules, "isOnlyNode && hasOwnTicket", "false"],
+    [listening, "isOnlyNode && hasOwnTicket", "false"],
     "first-node-reverted",
   ),
   without(
     "added-node-awaited-briefly",
     "[LC32] the wait covers the time until the others regard the node as silent",
-    [rules, "2 * helloSilence", "helloSilence"],
+    [listening, "2 * helloSilence", "helloSilence"],
     "first-node-reverted-at-once",
   ),
   without(
