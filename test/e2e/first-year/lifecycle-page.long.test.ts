@@ -107,6 +107,8 @@ it("restores all nodes, which get a later change from the witness", async () => 
     for (const [index, name] of nodes.entries()) await upload(name, backup, saved[index] ?? "")
     await cluster.run(step("## Restore all nodes", 0))
     await cluster.of("a1").until("quorumbeat status | grep 'which witness to trust'")
+    // [LC7] The nodes fetch the later change before they trust the witness.
+    await cluster.of("a1").until("quorumbeat status | grep ^later")
     await cluster.run(step("## Restore all nodes", 1))
     await cluster.healthy(...nodes)
   })
