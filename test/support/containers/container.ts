@@ -129,11 +129,15 @@ export class Container {
     return new Terminal(shell).ended
   }
 
-  /** Returns what the commands print. Throws if one fails. */
+  /** Returns what the commands print. Throws if one fails, with the end of the agent's log. */
   async must(commands: string): Promise<string> {
     const { status, output } = await this.run(commands)
-    if (status !== 0) throw new Error(`${commands} on ${this.name}: status ${status}\n${output}`)
-    return output
+    if (status === 0) return output
+    const log = await this.run("journalctl --unit quorumbeat --lines 40 --output short-precise").then(
+      (journal) => journal.output,
+      () => "",
+    )
+    throw new Error(`${commands} on ${this.name}: status ${status}\n${output}\n${log}`)
   }
 
   /** Repeats `commands` until they succeed, and returns what they then print. */
