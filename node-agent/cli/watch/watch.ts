@@ -84,7 +84,7 @@ async function add(name: string, table: string, runtimeDirectory: string): Promi
 function refuseProblems(name: string, findings: readonly NodeFindings[]): void {
   const problems = findings.flatMap(({ node, answer }) =>
     (answer.kind === "ok" ? answer.value : [])
-      .filter(({ level }) => level === "problem")
+      .filter(({ level, isDanger }) => level === "problem" || isDanger)
       .map(({ text }) => `  on ${node.name}: ${text}`),
   )
   if (problems.length > 0)

@@ -58,6 +58,14 @@ export async function checkProblems(check: CheckConfig): Promise<readonly string
   return why === undefined ? [] : [`user ${user} cannot run ${program}${why}`]
 }
 
+/** The directory may still be created, so this is not one of the `checkProblems`. */
+export async function missingDirectory({ disk }: CheckConfig): Promise<string | undefined> {
+  if (disk === undefined) return undefined
+  // A program does the lookup, because it can hang on a network file system.
+  const why = await failureOf(["test", "-e", disk])
+  return why === undefined ? undefined : `cannot find ${disk}${why}`
+}
+
 /** Undefined if the program succeeds. Otherwise its errors, if any, after a colon. */
 async function failureOf(program: readonly string[]): Promise<string | undefined> {
   const { status, stderr } = await ask({ program, timeLimit, isBare: true }).catch((cause) => ({

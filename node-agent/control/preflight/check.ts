@@ -17,7 +17,7 @@ import { wrappedProblems } from "../../resources/command/wrapped.ts"
 import { mirrorOf } from "../../resources/directory/mirror-of.ts"
 import { anyDriverOf } from "../../resources/drivers.ts"
 import type { DataCopy, MachineCheck } from "../../resources/resource.ts"
-import { checkProblems } from "../checks/command.ts"
+import { checkProblems, missingDirectory } from "../checks/command.ts"
 import { expectedBypass } from "../fence/gate-bypass.ts"
 import { fenceProblemsHere } from "../fence/installed.ts"
 import { closedMirrorPort } from "../firewall/mirror-port.ts"
@@ -57,7 +57,7 @@ export interface MachineFinding {
   readonly localData?: readonly string[]
   /** The finding is that the gate cannot fence the service. */
   readonly isUngated?: true
-  /** A warning for which `service add` refuses a new service. */
+  /** A warning for which `service add` refuses a new service, or `watch add` a new check. */
   readonly isDanger?: true
   /** The finding is about a fence device. */
   readonly isFencing?: true | undefined
@@ -97,7 +97,10 @@ export async function checkMachine(
         const warnings = (check.hasStandIn ? [] : run)
           .flatMap((word) => (word.startsWith("/") && keepalivedUse(word)) || [])
           .map((use): MachineFinding => ({ level: "warning", subject, ...use, prevents: [] }))
-        return [...problems, ...warnings]
+        const text = await missingDirectory(check)
+        const dangers: readonly MachineFinding[] =
+          text === undefined ? [] : [{ level: "warning", subject, text, prevents: [], isDanger: true }]
+        return [...problems, ...warnings, ...dangers]
       }),
     // The check of the resource reports it if systemd does not answer.
     portUses(checklist.ports ? wanted : [], services).catch(() => []),

@@ -98,6 +98,7 @@ it.each([
   ["add x --disk / --every 2h", "expected 1s to 1h"],
   ["add 'x y' --disk /", "NAME: found"],
   ["add x -- /no/program", "on a1: /no/program cannot be run"],
+  ["add x --disk /var/backup", "on a1: cannot find /var/backup"],
   ["remove x", "there is no check x"],
 ])("watch %s is refused, and changes nothing", async (words, reason) => {
   const before = await a1.must("cat /etc/quorumbeat/cluster.toml")

@@ -158,6 +158,17 @@ test.each([
   ).toEqual([{ level: "problem", subject: "check proxy", text, prevents: ["web"] }])
 })
 
+test("the preview warns of a disk check whose directory is missing", async () => {
+  const findingsFor = (disk: string) => {
+    const { config, node } = configWith({ disk })
+    return checkMachine(config, node, { services: [], fences: [], watchdog: false, checks: ["proxy"] })
+  }
+  expect(await findingsFor(temporaryDirectory())).toEqual([])
+  expect(await findingsFor("/no/such")).toEqual([
+    { level: "warning", subject: "check proxy", text: "cannot find /no/such", prevents: [], isDanger: true },
+  ])
+})
+
 test("a check that no service names gets a warning", () => {
   expect(warningsOf(configWith({ run: ["/bin/true"] }, {}).config)).toContain(
     "check proxy: no service names it in prefer or require, so it never runs. To run it on its own, add watch = true",
