@@ -14,6 +14,7 @@ import { pollUntil } from "../../host/kernel/waiting/poll.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { expectedFailure, failure, succeeded, warn } from "../../host/output.ts"
 import type { WitnessApi } from "../../host/witness/api.ts"
+import { unwatchedNode } from "../../host/witness/receivers.ts"
 import { readAlertFile } from "../../paging/page.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
 import { agentOption, askAboutReceivers, fetchConfiguration, fetchStatus } from "../agent-client.ts"
@@ -139,7 +140,10 @@ export class Nodes {
     return { node, written, error: `${node} has not stored the change yet; \`quorumbeat status\` says why` }
   }
 
-  test(name: string, nodes = this.#names): Promise<readonly NodeTest[]> {
+  /** Also warns if a delivered test does not mean that a dead machine is paged. */
+  async test(name: string, nodes = this.#names): Promise<readonly NodeTest[]> {
+    const unwatched = unwatchedNode(await fetchConfiguration(this.#directory))
+    if (unwatched !== undefined) warn(`${unwatched.text}. Run ${unwatched.fix}`)
     const question = { kind: "receivers-test", name, id: randomUUID() } as const
     const testFrom = async (node: string): Promise<NodeTest> => {
       const answer = await pollUntil(

@@ -12,6 +12,7 @@ import { shellWord } from "../../../protocol/printable.ts"
 import { createFileNow } from "../../host/files/replace.ts"
 import { conflictsHere, hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { exitStatus, print, usageFailure } from "../../host/output.ts"
+import { unwatchedNode } from "../../host/witness/receivers.ts"
 import { kinds } from "../../resources/kinds.ts"
 import type { Options, Values } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -197,11 +198,8 @@ async function beginCluster(answers: Given, values: InitValues): Promise<number>
   }
   prepareRingKey(values["ring-key"], true, true)
   await prepareState(values["state-dir"], config, self)
-  if (values.alone && (await startAgent(config, self.name, values))) {
-    print("to be paged when this machine dies: quorumbeat alerts add KIND URL")
-    return exitStatus.done
-  }
-  if (values["no-wait"] || values.alone) return ready(config, self)
+  if (values.alone) return startAlone(config, self, values)
+  if (values["no-wait"]) return ready(config, self)
   const files = { configFile, ringKeyFile: values["ring-key"], runtimeDirectory: defaultPaths.runtime }
   const status = await admitOne({
     self,
@@ -219,6 +217,14 @@ async function beginCluster(answers: Given, values: InitValues): Promise<number>
   else if (isStarted) print("add a service: quorumbeat service add NAME --ip ADDRESS/PREFIX --unit UNIT")
   for (const line of await suggestMetro(grown, self)) print(line)
   return status
+}
+
+async function startAlone(config: ClusterConfig, self: NodeConfig, values: InitValues): Promise<number> {
+  const isStarted = await startAgent(config, self.name, values)
+  const unwatched = unwatchedNode(config)
+  if (unwatched !== undefined) print({ warning: `${unwatched.text}. Run ${unwatched.fix}` })
+  else if (isStarted) print("to be paged when this machine dies: quorumbeat alerts add KIND URL")
+  return isStarted ? exitStatus.done : ready(config, self)
 }
 
 function ready(config: ClusterConfig, self: NodeConfig): number {

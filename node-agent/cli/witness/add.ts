@@ -98,7 +98,10 @@ The old witness need not answer if the cluster has one site and all its nodes ar
     const receivers = await countReceivers(witness)
     if (receivers.kind === "error") warn(`check that this witness has alert receivers: ${receivers.error}`)
     else if (receivers.value === 0)
-      warn(`this witness has no alert receivers, so it notifies nobody. Run ${addReceiver}`)
+      warn(
+        "this witness has no alert receivers, so it notifies nobody. It does not get those that you have " +
+          `added before. Run ${addReceiver}`,
+      )
     if (old !== undefined && !isSame) await leaveOldWitness(old, witness, { keys: all, configFile: file })
     return exitStatus.done
   },

@@ -1,5 +1,6 @@
 /** Whether anybody gets a cluster's alerts. */
 import * as v from "valibot"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { callWitness, type WitnessAccess } from "./api.ts"
 
@@ -8,6 +9,21 @@ const rulesSchema = v.object({ receivers: v.array(v.unknown()) })
 const timeout = 5_000
 
 export const addReceiver = "quorumbeat alerts add KIND URL-OR-KEY, or quorumbeat alerts apply FILE"
+
+export interface Unwatched {
+  readonly text: string
+  readonly fix: string
+}
+
+/** A dead machine cannot page, so a single node needs a witness to report its death. */
+export function unwatchedNode({ nodes, witness }: ClusterConfig): Unwatched | undefined {
+  const [only, ...others] = nodes
+  if (only === undefined || others.length > 0 || witness !== undefined) return undefined
+  return {
+    text: `this cluster has no witness, so nobody pages you if ${only.name} dies`,
+    fix: "quorumbeat witness deploy, and then quorumbeat witness add INVITATION --yes",
+  }
+}
 
 export async function countReceivers(access: WitnessAccess): Promise<Result<number, string>> {
   const answer = await callWitness(access, { method: "GET", path: "/alerts/rules", timeout })

@@ -1,5 +1,5 @@
 /** Checks that the cluster as a whole survives the failures that it is designed for. */
-import { addReceiver } from "../../../host/witness/receivers.ts"
+import { addReceiver, unwatchedNode } from "../../../host/witness/receivers.ts"
 import { doubtsIn } from "../../../status/verdict/threats.ts"
 import { judge, type Problem } from "../../../status/verdict/verdict.ts"
 import { type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
@@ -100,8 +100,10 @@ export const clusterChecks: readonly Check[] = [
   },
   {
     id: "alert-receivers",
-    why: "A witness without receivers notifies nobody of a failure.",
+    why: "Only a witness with a receiver can report that all nodes are down.",
     find: async ({ node, receivers }) => {
+      const unwatched = node && unwatchedNode(node.config)
+      if (unwatched !== undefined) return [warn(unwatched.text, unwatched.fix)]
       const count = node?.config.witness && (await receivers?.(node.config))
       // Not every node has a credential, and `cluster-faults` reports an unreachable witness.
       if (count?.kind !== "ok") return []

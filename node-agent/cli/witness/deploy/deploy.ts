@@ -2,8 +2,10 @@
  * `quorumbeat witness deploy`: creates or upgrades the witness on Cloudflare. Each run reads the Worker's
  * state from the API and does what is missing, so it can be repeated after an interruption at any point.
  */
+import { existsSync } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
 import packageJson from "../../../../package.json" with { type: "json" }
+import { defaultPaths } from "../../../../protocol/default-paths.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import { waitingFor } from "../../../host/kernel/waiting/progress.ts"
 import { exitStatus, failure, print, usageFailure, warn } from "../../../host/output.ts"
@@ -147,12 +149,15 @@ async function invite({ url, publicKey, deployment, plan, deadline }: Deployed):
   }
   const invitation = await until(deadline, () => requestInvitation(witness))
   noteFields({ invitation })
+  const here = existsSync(defaultPaths.config)
+    ? `This machine is already a node. To add the witness to its cluster, run:\n\n  quorumbeat witness add ${invitation} --yes\n`
+    : "On this machine, `quorumbeat init` needs no invitation."
   print(`
 This invitation registers one cluster. Keep it secret. On the first node of a new cluster, run:
 
   quorumbeat init ${invitation}
 
-On this machine, \`quorumbeat init\` needs no invitation.
+${here}
 For a Proxmox or pcs cluster, give the invitation to \`quorumbeat qnetd setup\` instead.`)
   return exitStatus.done
 }

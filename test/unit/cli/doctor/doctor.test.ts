@@ -821,6 +821,12 @@ const cases: readonly Case[] = [
       },
     }),
   ),
+  {
+    id: "alert-receivers",
+    finds: "warn",
+    says: /no witness, so nobody pages you if n1 dies/,
+    more: { node: { self, config: { ...config, nodes: [self], witness: undefined } } },
+  },
   ...[0, 2].map(
     (count): Case => ({
       id: "alert-receivers",
