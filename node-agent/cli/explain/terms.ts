@@ -122,7 +122,9 @@ const services: Terms = {
   "joining, leaving": "The replica is entering or leaving the in-sync set, and writes wait for it meanwhile.",
   behind:
     "The replication lag; for PostgreSQL, the WAL that the standby has not replayed. Below 1 MiB it is 0.",
-  timeline: "PostgreSQL's timeline, which rises with each promotion.",
+  timeline: "PostgreSQL's timeline, which rises with each promotion. Other kinds of data have none.",
+  "high-water mark":
+    "How far a service's data had advanced when the cluster last looked. A copy that is behind this mark, such as a restored snapshot, is not promoted. A new primary has no mark at first.",
   kept: "A directory with diverged data that only this node had. It stays until an operator removes it.",
 }
 

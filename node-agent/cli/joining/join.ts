@@ -239,7 +239,7 @@ function refuseOldFiles(paths: readonly string[]): void {
   const found = paths.filter((path) => existsSync(path))
   if (found.length === 0) return
   throw failure(
-    `this machine already has cluster files: ${found.join(", ")}; if it has joined, start its agent. Move them away if it has left that cluster`,
+    `this machine already has cluster files: ${found.join(", ")}; if it has joined, it needs no second join, and \`quorumbeat status\` shows whether its agent runs. Move them away if it has left that cluster`,
   )
 }
 

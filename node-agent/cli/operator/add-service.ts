@@ -365,7 +365,7 @@ function riskOf({ next, service, mirror }: Plan): Risk | undefined {
   if (mirror !== undefined)
     return [
       "The program is stopped on both nodes while its data is copied.",
-      `${service.name} is down meanwhile`,
+      "the program cannot serve clients during the copy",
     ]
   if (service.replicas !== true) return undefined
   return [

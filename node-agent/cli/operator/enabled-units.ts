@@ -43,7 +43,12 @@ export async function mayDisable(enabled: readonly EnabledUnit[], yes: boolean):
   const fact = `systemd starts ${listed(enabled)} at boot, without asking the cluster`
   if (!hasTerminal()) throw usageFailure(`${fact}; add --yes to disable that`)
   const isAgreed = /^(y|yes|)$/i.test(await onTerminal((ask) => ask(`${fact}. Disable that? [Y/n] `)))
-  if (!isAgreed) print({ warning: "after a reboot in maintenance mode, two nodes run the unit" })
+  if (!isAgreed)
+    print({
+      warning:
+        "two nodes can run the unit if one reboots while `quorumbeat maintenance on` is in effect. " +
+        "To disable the unit at boot, repeat this command",
+    })
   return isAgreed
 }
 

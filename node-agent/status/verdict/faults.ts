@@ -196,7 +196,7 @@ function replicasBehind(service: Status["services"][number]): readonly Problem[]
         detail: "the replica has not caught up with the primary",
         remedy:
           notes.find(({ topic }) => ["connection", "resync"].includes(topic))?.fix ??
-          "If this lasts, check that it can reach the service's port on the primary, and read its node's log.",
+          "If this lasts, check that it can reach the primary's port for replication (for a mirror, that of DRBD), and read its node's log.",
       }),
     )
 }

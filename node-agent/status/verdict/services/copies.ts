@@ -15,8 +15,8 @@ export function dataWords({ flaw, in_sync, transition }: ReplicaStatus): string 
 }
 
 export const undetectedWords = {
-  "older-agents": "older agents do not recognise a rollback",
-  "no-marks": "a rollback is not recognised (no high-water mark)",
+  "older-agents": "data restored from a snapshot would not be noticed (older agents)",
+  "no-marks": "data restored from a snapshot would not be noticed (no high-water mark)",
 }
 
 /** For a service that is down. Undefined unless the in-sync copies are refused, or were removed. */
