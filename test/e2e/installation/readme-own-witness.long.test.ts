@@ -8,6 +8,7 @@ import { agentPackage, witnessPackage } from "../../../node-agent/packaging/pack
 import { Child } from "../../support/cluster/child.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { Containers, nginx, postgresql } from "../../support/containers/containers.ts"
+import { printJournalsOnFailure } from "../../support/containers/journals.ts"
 import { type Block, blocksBelow } from "../../support/pages/pages.ts"
 import {
   closeFirewall,
@@ -48,6 +49,8 @@ beforeAll(async () => {
   const program = [...containers.outside, process.execPath, "-e", server]
   receiver = new Child({ name: "the receiver", logFile: receiverLog, program })
 }, 600_000)
+
+printJournalsOnFailure(() => containers)
 
 afterAll(async () => {
   await receiver?.kill()

@@ -131,7 +131,7 @@ it("the question has no default, and a unit that runs on both nodes ends up on o
   await terminal.answer("[Y/n] ", "n")
   expect(await terminal.ended).toEqual({
     status: 0,
-    output: expect.stringContaining("warning: after a reboot"),
+    output: expect.stringContaining("warning: two nodes can run the unit if one reboots"),
   })
   expect((await states("is-active", "nginx")).toSorted()).toEqual(["active", "inactive"])
   expect(await states("is-enabled", "nginx")).toEqual(["enabled", "enabled"])
