@@ -5,6 +5,8 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { appliesTo } from "../../../protocol/configuration/scope.ts"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { readConfigText, readEditedText, sha256Hex } from "../../host/files/toml-file.ts"
+import { pollUntil } from "../../host/kernel/waiting/poll.ts"
+import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { exitStatus, failure, print, usageFailure, valid } from "../../host/output.ts"
 import { mirrorOf } from "../../resources/directory/mirror-of.ts"
 import { fetchConfiguration, fetchConfigurationText } from "../agent-client.ts"
@@ -162,18 +164,34 @@ export function applyFile(
   return applyText({ text, file: defaultPaths.config, runtimeDirectory }, { yes: true, confirm })
 }
 
+/** In ms. The coordinator tries the next step of a change once a second. */
+const laterStepsTimeout = 5_000
+
 /**
  * The text of the active configuration, which every node stores in its file. Throws if the file differs,
  * because it may hold changes that an operator wants to keep.
+ *
+ * The cluster applies the last steps of some changes by itself, for example just after a join. A command
+ * that follows at once waits for them.
  */
 export async function currentFile(
   runtimeDirectory: string,
   file: string = defaultPaths.config,
 ): Promise<{ readonly text: string; readonly active: ClusterConfig }> {
-  const active = await fetchConfiguration(runtimeDirectory)
-  const text = existsSync(file) ? readInput(file) : await fetchConfigurationText(runtimeDirectory)
-  const read = readConfigText(text, sha256Hex)
-  if (read.kind === "ok" && read.value.checksum === active.checksum) return { text, active }
+  const look = async () => {
+    const active = await fetchConfiguration(runtimeDirectory)
+    const text = existsSync(file) ? readInput(file) : await fetchConfigurationText(runtimeDirectory)
+    const read = readConfigText(text, sha256Hex)
+    return { text, active, isSame: read.kind === "ok" && read.value.checksum === active.checksum }
+  }
+  const first = await look()
+  const { text, active, isSame } =
+    first.active.nextStep === undefined
+      ? first
+      : await waitingFor("the previous change to finish", () =>
+          pollUntil(look, (seen) => seen.isSame && seen.active.nextStep === undefined, laterStepsTimeout),
+        )
+  if (isSame) return { text, active }
   throw failure(
     `${file} differs from the active configuration; first apply it, or copy the file from another node`,
   )

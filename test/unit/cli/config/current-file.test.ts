@@ -1,0 +1,39 @@
+/** A command that edits the configuration may start while the cluster applies the last step of a join. */
+import { once } from "node:events"
+import { writeFileSync } from "node:fs"
+import { createServer } from "node:http"
+import { join } from "node:path"
+import { expect, onTestFinished, test } from "vitest"
+import { exampleConfig } from "../../../../node-agent/cli/config/example.ts"
+import { withVersion } from "../../../../node-agent/cli/config/text/cluster-text.ts"
+import { currentFile } from "../../../../node-agent/cli/operator/services.ts"
+import { apiSocketPath } from "../../../../node-agent/control/api/local-api.ts"
+import { readEditedText } from "../../../../node-agent/host/files/toml-file.ts"
+import { valid } from "../../../../node-agent/host/output.ts"
+import { key } from "../../../support/config-builder.ts"
+import { temporaryDirectory } from "../../control/fixtures.ts"
+
+const earlier = exampleConfig("a1", key(1))
+  .replace("replace with the public key of a2", key(2))
+  .replace("replace with the public key of a3", key(3))
+const later = withVersion(earlier, 2)
+
+test("[LC23] a command waits for the last step, and for the agent to store its file", async () => {
+  const directory = temporaryDirectory()
+  const file = join(directory, "cluster.toml")
+  const unfinished = { ...valid(readEditedText(earlier)), nextStep: { lastVersion: 2 } }
+  const finished = valid(readEditedText(later))
+  const states = [
+    { active: unfinished, text: earlier },
+    { active: unfinished, text: earlier },
+    { active: finished, text: earlier },
+  ]
+  const agent = createServer((_, response) => {
+    const { active, text } = states.shift() ?? { active: finished, text: later }
+    writeFileSync(file, text)
+    response.setHeader("connection", "close").end(JSON.stringify(active))
+  }).listen(apiSocketPath(directory))
+  onTestFinished(() => void agent.close())
+  await once(agent, "listening")
+  expect(await currentFile(directory, file)).toMatchObject({ text: later, active: { version: 2 } })
+})
