@@ -14,7 +14,7 @@ import {
 import { bracketed } from "../../host/joining/new-node.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { usageFailure } from "../../host/output.ts"
-import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
+import { fetchStatus } from "../agent-client.ts"
 import { command } from "../command-line/parse.ts"
 import { withLinks } from "../config/text/cluster-text.ts"
 import { agentAction } from "./action.ts"
@@ -51,7 +51,7 @@ as a1=serial:/dev/ttyS0, and a shared disk as a1=disk:/dev/disk/by-id/wwn-0x5000
 })
 
 async function addLink(words: readonly string[], runtimeDirectory: string): Promise<number> {
-  refuseUnfinished(await fetchConfiguration(runtimeDirectory))
+  refuseUnfinished((await currentFile(runtimeDirectory)).active)
   const site = await siteOf(words, runtimeDirectory)
   const addresses = addressesIn(words, site.nodes, site.networks)
   checkOwnAddress(site, addresses)
@@ -65,7 +65,7 @@ async function changeLink(
   [word = "", ...words]: readonly string[],
   runtimeDirectory: string,
 ): Promise<number> {
-  refuseUnfinished(await fetchConfiguration(runtimeDirectory))
+  refuseUnfinished((await currentFile(runtimeDirectory)).active)
   const site = await siteOf(words, runtimeDirectory)
   const index = indexOf(word, site)
   const addresses = addressesIn(words, site.nodes, index)

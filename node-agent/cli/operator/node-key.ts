@@ -15,7 +15,7 @@ import { exitStatus, failure, orFail, print, succeeded } from "../../host/output
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { noteFields } from "../command-line/outcome.ts"
 import { withPublicKey } from "../config/text/cluster-text.ts"
-import { applyFile, refuseUnfinished } from "./services.ts"
+import { applyFile, finishedConfiguration } from "./services.ts"
 
 export async function rotateNodeKey(
   [file = defaultPaths.nodeKey]: readonly string[],
@@ -23,8 +23,7 @@ export async function rotateNodeKey(
 ): Promise<number> {
   const { node } = (await fetchStatus(runtimeDirectory)).status
   const [, previous, next] = nodeKeyFiles(file)
-  const active = await fetchConfiguration(runtimeDirectory)
-  refuseUnfinished(active)
+  const active = await finishedConfiguration(runtimeDirectory)
   const activeKey = ({ nodes }: typeof active) => nodes.find(({ id }) => id === node.id)?.publicKey
   succeeded(readNodeKey(file))
   const inUse = fileWithKey(file, activeKey(active))

@@ -168,11 +168,30 @@ export function applyFile(
 const laterStepsTimeout = 5_000
 
 /**
+ * The cluster applies the last steps of some changes by itself, for example just after a join. A command
+ * that follows at once waits for them, and until what it sees `isReady`.
+ */
+async function afterLastStep<Seen extends { readonly active: ClusterConfig }>(
+  look: () => Promise<Seen>,
+  isReady: (seen: Seen) => boolean = () => true,
+): Promise<Seen> {
+  const first = await look()
+  if (first.active.nextStep === undefined) return first
+  return waitingFor("the previous change to finish", () =>
+    pollUntil(look, (seen) => seen.active.nextStep === undefined && isReady(seen), laterStepsTimeout),
+  )
+}
+
+/** The active configuration, for a command that does not read the file. Throws if a change is stuck. */
+export async function finishedConfiguration(runtimeDirectory: string): Promise<ClusterConfig> {
+  const { active } = await afterLastStep(async () => ({ active: await fetchConfiguration(runtimeDirectory) }))
+  refuseUnfinished(active)
+  return active
+}
+
+/**
  * The text of the active configuration, which every node stores in its file. Throws if the file differs,
  * because it may hold changes that an operator wants to keep.
- *
- * The cluster applies the last steps of some changes by itself, for example just after a join. A command
- * that follows at once waits for them.
  */
 export async function currentFile(
   runtimeDirectory: string,
@@ -184,13 +203,7 @@ export async function currentFile(
     const read = readConfigText(text, sha256Hex)
     return { text, active, isSame: read.kind === "ok" && read.value.checksum === active.checksum }
   }
-  const first = await look()
-  const { text, active, isSame } =
-    first.active.nextStep === undefined
-      ? first
-      : await waitingFor("the previous change to finish", () =>
-          pollUntil(look, (seen) => seen.isSame && seen.active.nextStep === undefined, laterStepsTimeout),
-        )
+  const { text, active, isSame } = await afterLastStep(look, (seen) => seen.isSame)
   if (isSame) return { text, active }
   throw failure(
     `${file} differs from the active configuration; first apply it, or copy the file from another node`,

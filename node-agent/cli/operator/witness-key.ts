@@ -1,16 +1,15 @@
 /** `quorumbeat key rotate-witness`: switches this cluster to the witness's next key (SPEC LC20). */
 
 import { exitStatus, failure, print } from "../../host/output.ts"
-import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
+import { fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { withWitnessKey } from "../config/text/cluster-text.ts"
 import { witnessKeysOf } from "../config/witness-key.ts"
-import { applyFile, refuseUnfinished } from "./services.ts"
+import { applyFile, finishedConfiguration } from "./services.ts"
 
 export async function rotateWitnessKey(_words: readonly string[], runtimeDirectory: string): Promise<number> {
-  const active = await fetchConfiguration(runtimeDirectory)
+  const active = await finishedConfiguration(runtimeDirectory)
   const { status } = await fetchStatus(runtimeDirectory)
-  refuseUnfinished(active)
   const previous = active.witness?.publicKey
   if (previous === undefined) throw failure("this cluster has no witness")
   const { all, newest: next } = await witnessKeysOf(active, status.node.site)
