@@ -1,6 +1,8 @@
 /** keepalived as Debian packages it: VRRP version 3, all nodes BACKUP, no preemption. */
+
 import { mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
+import { foregroundKeepalived } from "../../support/migration/keepalived.ts"
 import type { Stage } from "../../support/virtual-ips/stage.ts"
 import type { System } from "./system.ts"
 
@@ -40,7 +42,7 @@ vrrp_instance address {
       const own = folder(stage, node)
       const files = ["-p", join(own, "pid"), "-r", join(own, "vrrp.pid"), "-f", join(own, "keepalived.conf")]
       // A pid file left by kill -9 would keep it from starting.
-      const start = `rm -f ${own}/*pid; exec keepalived --dont-fork --log-console --vrrp ${files.join(" ")}`
+      const start = `rm -f ${own}/*pid; exec ${foregroundKeepalived} --vrrp ${files.join(" ")}`
       stage.machines.of(node).start("keepalived", ["sh", "-c", start])
     },
     // It knows no membership: a parent and its VRRP process are all there is.

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
+import { foregroundKeepalived } from "../../support/migration/keepalived.ts"
 import { instance, sample, spellings } from "../../support/migration/keepalived-files.ts"
 import { PageMachines } from "../../support/pages/machines.ts"
 
@@ -59,7 +60,10 @@ it("the cluster runs beside keepalived, and takes the address only when keepaliv
     return written(name, { "main.conf": script + instance(lines, { priority: 100 + 10 * index }) })
   })
   for (const [index, name] of nodes.entries())
-    await machines.must(name, `keepalived -nl -f ${files[index]} -p ~/main.pid -r ~/vrrp.pid >old.log 2>&1 &`)
+    await machines.must(
+      name,
+      `${foregroundKeepalived} -f ${files[index]} -p ~/main.pid -r ~/vrrp.pid >old.log 2>&1 &`,
+    )
   const holders = (): readonly string[] =>
     nodes.filter((name) => machines.of(name).ip("addr show dev eth0").includes("10.0.0.57/"))
   const until = (what: string, holds: () => boolean | Promise<boolean>) =>

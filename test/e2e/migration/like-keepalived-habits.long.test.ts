@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util"
 import { expect, it, onTestFinished } from "vitest"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
+import { foregroundKeepalived } from "../../support/migration/keepalived.ts"
 import { addressOf, habitFiles, habits, steps } from "../../support/migration/keepalived-habits.ts"
 import { PageMachines } from "../../support/pages/machines.ts"
 
@@ -14,8 +15,7 @@ const nodes = ["a1", "a2"] as const
 type Node = (typeof nodes)[number]
 type Product = "keepalived" | "quorumbeat"
 
-const keepalived =
-  "cd /; keepalived -nlP -f /opt/lab/keepalived.conf -p /run/lab.pid -r /run/lab-vrrp.pid >>/opt/lab/log 2>&1 &"
+const keepalived = `cd /; ${foregroundKeepalived} -P -f /opt/lab/keepalived.conf -p /run/lab.pid -r /run/lab-vrrp.pid >>/opt/lab/log 2>&1 &`
 const relay = `${process.execPath} ${join(import.meta.dirname, "../../support/migration/mail-relay.ts")}`
 const failX = "cd /opt/lab; touch x x-on-$(hostname); echo 1 >flag; ip link set up1 down"
 const repair = "cd /opt/lab; rm x y x-on-*; echo 0 >flag; ip link set up1 up"

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
+import { foregroundKeepalived } from "../../support/migration/keepalived.ts"
 import { instance } from "../../support/migration/keepalived-files.ts"
 import { PageMachines } from "../../support/pages/machines.ts"
 
@@ -14,7 +15,7 @@ type Node = (typeof nodes)[number]
 let workplace: Workplace
 let machines: PageMachines
 
-const keepalived = "keepalived -nlP -f /opt/lab/keepalived.conf -p /run/lab.pid -r /run/lab-vrrp.pid"
+const keepalived = `${foregroundKeepalived} -P -f /opt/lab/keepalived.conf -p /run/lab.pid -r /run/lab-vrrp.pid`
 const agent = "quorumbeat agent"
 const text = "/b* $(hostname) 'two words' http://localhost/health;full=1 a|b"
 const files = {
