@@ -65,7 +65,12 @@ export const fixedCourses: Readonly<Record<string, Course>> = {
     services: ["nginx", "port"],
     rounds: inTurn("port-closed", "port-closed", "port-closed"),
   },
-  names: { layout: "2x1", services: ["named"], rounds: inTurn("key-wrong", "secondary-lags", "site-power") },
+  /** The first loss tests a promise. The last one may come before the status has noticed the repair. */
+  names: {
+    layout: "2x1",
+    services: ["named"],
+    rounds: inTurn("site-power", "key-wrong", "secondary-lags", "site-power"),
+  },
   imported: {
     layout: "pair",
     services: ["keepalived", "pacemaker"],
