@@ -91,23 +91,10 @@ export function unheardSites(node: TicketsState, service: ServiceConfig): readon
   // at this epoch is enough: it shows that a coordinator has passed this check at this epoch already.
   const isPromoting = node.view?.coordinator === node.self.id && !isAssigned(node, service)
   if (!isPromoting && isOfThisGrant(node, state, storedSet(node, service.name))) return []
-  if (isCertain(node, service) || continuesForcedSet(node, state, service)) return []
+  if (isCertain(node, service)) return []
   // The site is not certain. If it may not even store the newest set (`mayStore`), it cannot tell which site
   // knows more, and names all others. Otherwise it names those whose answers are missing.
   return knowsNoSetYet(node, service) ? otherSitesOf(node, service.ticket) : sitesToAsk(node, state, service)
-}
-
-/**
- * Whether this site has made the newest set after a loss was accepted under the present force. A coordinator
- * that has started since then has not seen the site become certain, and has no voters to ask (SPEC FQ10.7).
- */
-function continuesForcedSet(node: TicketsState, state: TicketState, service: ServiceConfig): boolean {
-  if (node.forced === undefined || !decidesAlone(node)) return false
-  const { lossAccepted } = node.ordered.services.find((each) => each.service === service.name) ?? {}
-  const newest = newestSet(node, service)
-  if (lossAccepted === undefined || lossAccepted.isFinal === true || newest === undefined) return false
-  const before = node.durable.state.beforeForce?.inSync
-  return isOfThisGrant(node, state, newest) && isForcedSet(newest, node.forced.force, before)
 }
 
 /** Whether the service has an owner that is a member, has not restarted, and was not told to stop. */
@@ -234,12 +221,28 @@ function noteCertainty({ node, now }: TicketsStep, service: ServiceConfig): void
   if (state === undefined || gainedAt === undefined || isCertain(node, service)) return
   if (!needsTicket(node, state.ticket) || !holdsTicket(node, state, now)) return
   // Reports are missing, and no operator has agreed to go on without them.
-  if (!isLossAccepted(node, service) && sitesToAsk(node, state, service).length > 0) return
+  const isWaived = isLossAccepted(node, service) || continuesForcedSet(node, state, service)
+  if (!isWaived && sitesToAsk(node, state, service).length > 0) return
   const before = state.certain?.gainedAt === gainedAt ? state.certain.sets : new Map()
   const sets = withEntry(before, service.name, newestSet(node, service)?.number ?? noSet)
   updateTicket(node, state.ticket, () => ({ certain: { gainedAt, sets } }))
   // Sites that have lost their state wait for this news.
   node.nextWanHeartbeat = now
+}
+
+/**
+ * Whether this site has made the newest set after a loss was accepted under the present force. A coordinator
+ * that has started since then has not seen the site become certain, and may find no voter whose report
+ * counts. The force could then never end, because such voters store a set only from a certain holder (SPEC
+ * FQ10.7).
+ */
+function continuesForcedSet(node: TicketsState, state: TicketState, service: ServiceConfig): boolean {
+  if (node.forced === undefined || !decidesAlone(node)) return false
+  const { lossAccepted } = node.ordered.services.find((each) => each.service === service.name) ?? {}
+  const newest = newestSet(node, service)
+  if (lossAccepted === undefined || lossAccepted.isFinal === true || newest === undefined) return false
+  const before = node.durable.state.beforeForce?.inSync
+  return isOfThisGrant(node, state, newest) && isForcedSet(newest, node.forced.force, before)
 }
 
 /** Whether an operator has agreed to go on from the newest known set, even if that loses writes. */

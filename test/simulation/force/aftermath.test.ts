@@ -140,3 +140,17 @@ test.each([
     expect(cluster.world.violations).toEqual([])
   },
 )
+
+test("[FQ9] [FQ10] the force ends under a rebooted coordinator, although the other site has lost its state", () => {
+  const cluster = promoted(forced(new ForcedCluster([2, 2], "database"), 4, 1, 2), 4)
+  const { world } = cluster
+  cluster.reboot(3)
+  cluster.run(20)
+  expect(world.core(4).view?.coordinator).toBe(3)
+  for (const id of [1, 2]) world.loseDisk(id)
+  world.start(1, 2)
+  cluster.run(60)
+  expect(cluster.ids.filter((id) => cluster.status(id).forced !== undefined)).toEqual([])
+  expect(cluster.owners).toEqual([4])
+  expect(world.violations).toEqual([])
+})

@@ -22,7 +22,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
   [
     "[RS26] an accepted loss replaces the confirmations",
     "blank-witness",
-    [patch(`${ticket}/set-reports.ts`, "!isLossAccepted(node, service) && ", "")],
+    [patch(`${ticket}/set-reports.ts`, "isLossAccepted(node, service) || ", "")],
   ],
   [
     "[RS26] a witness that was set back empties its memos",
