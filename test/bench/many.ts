@@ -34,7 +34,7 @@ export const many: Section = {
     const all = await series(bench, servicesMax, 121)
     const delay = all.median - one.median
     bench.say(verdictLine(`median at most ${delayMax} ms later: ${delay.toFixed(0)} ms`, delay <= delayMax))
-    bench.say(verdictLine(`always within the ${all.named} ms that status names`, all.max <= all.named))
+    bench.say(verdictLine("always within the time that status named before", one.isWithin && all.isWithin))
     bench.summarize({
       ...{ what: `last of ${servicesMax} addresses back, median`, value: all.median, unit: "ms" },
       peer: { name: "one address", value: one.median },
@@ -60,9 +60,10 @@ async function series({ workplace, repeats, say }: Bench, count: number, number:
     trials.push(...(await onCluster({ number, directory, program: workplace.program }, count, next)))
   }
   const statistics = statisticsOf(trials.map(({ outage }) => outage))
-  const named = Math.min(...trials.map((each) => each.named))
-  say(`  ${String(count).padStart(2)} ${formatStatistics(statistics)}; status names ${named} ms`)
-  return { ...statistics, named }
+  // The status names a longer time while the agents have only just started (SPEC FQ6).
+  const { min, max } = statisticsOf(trials.map(({ named }) => named))
+  say(`  ${String(count).padStart(2)} ${formatStatistics(statistics)}; status names ${min} to ${max} ms`)
+  return { ...statistics, isWithin: trials.every(({ outage, named }) => outage <= named) }
 }
 
 /** Causes one fault for each of the `delays` after a renewal. */

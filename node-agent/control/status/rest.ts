@@ -7,6 +7,7 @@
  * this, because they get a new one.
  */
 import type { Instant } from "../../../protocol/units.ts"
+import { coldUntil } from "../../core/quorum/force-rules.ts"
 import { hasQuorum } from "../../core/quorum/rights.ts"
 import type { ServiceRecord } from "../../core/replicated/state.ts"
 import type { NodeState } from "../../core/state.ts"
@@ -24,6 +25,8 @@ export function restOf(node: NodeState, now: Instant): Rest | undefined {
   if (node.membership.kind !== "operational" || node.leaving !== "no" || !hasQuorum(node, now))
     return undefined
   if (node.forced !== undefined || node.configuration.settledAt !== undefined) return undefined
+  // The forecast counts down the wait of agents that have just started.
+  if (now < coldUntil(node)) return undefined
   for (const peer of node.peers.values()) if (!isAlive(node, peer)) return undefined
   for (const { flapping } of node.steadiness.values()) if (flapping !== undefined) return undefined
   const links = [...node.links.peers.values()].flatMap((peer) => peer.links.filter((link) => !link.isMissing))

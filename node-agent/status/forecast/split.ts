@@ -7,6 +7,7 @@ import { wanPatience } from "../../../protocol/configuration/profiles.ts"
 import { restartTime, viewBound, writePause } from "../../../protocol/proof-sheet/durations.ts"
 import { isLeaseTooShort, ringOf } from "../../../protocol/proof-sheet/next-ring.ts"
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
+import { coldUntil } from "../../core/quorum/force-rules.ts"
 import { awaitedIn } from "../../core/replicated/in-sync.ts"
 import { configInForce } from "../../core/service/grade.ts"
 import { hasRelief } from "../../core/service/plan/failing-disk.ts"
@@ -42,8 +43,9 @@ export function continuing(
   const { node, view, now } = snapshot
   const { trouble, doubt, needsWitness } = quorumOf(snapshot, rest)
   const lost = view.members.filter((id) => !rest.includes(id))
-  // The old leases of an earlier membership may still be running (SPEC L7).
-  const settling = Math.max(0, view.activateAt - now)
+  // The old leases of an earlier membership may still be running (SPEC L7). If all agents have just started,
+  // a membership that lacks a node also waits for a forced node to be heard (SPEC FQ6).
+  const settling = Math.max(0, view.activateAt - now, coldUntil(node) - now)
   const forming = rest.length === 0 ? 0 : viewBound(configInForce(node), needsWitness) + settling
   const wait = needsWitness ? quorumWait(snapshot, rest) : 0
   const isMoving = trouble === undefined && running.some(({ owner }) => lost.includes(owner))

@@ -172,6 +172,21 @@ test("after a short WAN cut, all nodes add the wait for the witness's vote, unti
   expect(took).toBeGreaterThan(5_301)
 })
 
+test("[FQ6] the forecast includes the wait of agents that have all just started", () => {
+  const world = new World(configOf("1x3", { service: [service("ledger", ipService)] }), { seed: 1 })
+  world.start()
+  world.runUntil(() => world.active("ledger").length > 0, 5_000)
+  world.run(150)
+  const failure = forecastAt(world, 1, "node", "n1")
+  cause(world, failure)
+  const { errors, took } = compared(world, failure, true)
+  expect(failure.outcome).toBe("survived")
+  expect(errors).toEqual([])
+  world.start(1)
+  world.run(8_000)
+  expect(forecastAt(world, 2, "node", "n2").within_ms).toBeLessThan(took)
+})
+
 test("a survivor whose path to the witness is not confirmed makes the forecast unknown", () => {
   const world = started("1x2", "plain", 1)
   world.run(2_000)

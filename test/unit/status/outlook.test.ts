@@ -39,6 +39,8 @@ function outlook({ layout, more = {}, members, change = () => undefined }: Situa
       return [name, { ...site, heard: at(1100), silent: false, members: there }]
     }),
   )
+  // The agents are past the wait that follows their start.
+  node.runningSince = at(-60_000)
   change(node)
   const found = forecastStatus(node, at(1200)).outlook.find((each) => each.service === "ledger")
   if (found === undefined) throw new Error("the service has an outlook")

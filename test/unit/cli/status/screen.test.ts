@@ -18,6 +18,8 @@ function answerOf(change: (node: TestNode) => void = () => undefined): StatusAns
     throw new Error("a whole cluster")
   const assignment = { owner: self.id, incarnation, epoch: "0.0.7.1", revoked: false }
   node.ordered = { ...node.ordered, services: [{ ...record, assignment }] }
+  // The agents are past the wait that follows their start.
+  node.runningSince = at(-60_000)
   change(node)
   const { services, ...status } = statusOf(node, at(1200))
   const running = services.map((service) => ({ ...service, state: "running" }))
