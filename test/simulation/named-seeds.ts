@@ -337,6 +337,16 @@ export const namedSeeds: readonly NamedSeed[] = [
     hasFailingTargets: true,
     why: "[RS17] the simulated operator did not add --create for a chosen node that turned out to be empty",
   },
+  {
+    seed: 1799144636,
+    table: quotaFaults,
+    isAged: true,
+    hasCosts: true,
+    hasChecks: true,
+    hasSlowCopies: true,
+    hasFailingTargets: true,
+    why: "[L11] the simulator started an agent on a machine that was suspended",
+  },
 ]
 
 /** Seeds of `--emergencies`. The slow tests replay all of them. */

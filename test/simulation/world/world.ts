@@ -356,7 +356,12 @@ export class World extends Simulator {
     host.exposedUntil = Math.max(0, ...siblings.map(({ exposedUntil }) => exposedUntil))
   }
 
+  /** No process starts on a suspended machine, so the start waits until the machine resumes. */
   protected override startAgent(host: Host, instead?: ClusterConfig): boolean {
+    if (host.suspendedAt !== undefined) {
+      host.held.push(() => host.node === undefined && this.startAgent(host, instead))
+      return false
+    }
     this.ringKeys.prepare(host)
     const isStarted = super.startAgent(host, instead)
     if (isStarted && host.node !== undefined) this.ageing?.started(host.node)
