@@ -347,6 +347,16 @@ export const namedSeeds: readonly NamedSeed[] = [
     hasFailingTargets: true,
     why: "[L11] the simulator started an agent on a machine that was suspended",
   },
+  {
+    seed: 1799159175,
+    ledger: "replicas",
+    isAged: true,
+    hasCosts: true,
+    hasDependent: true,
+    hasChecks: true,
+    hasFailingTargets: true,
+    why: "[W19] a restored witness had no document, so a site never learned the new addresses of the other",
+  },
 ]
 
 /** Seeds of `--emergencies`. The slow tests replay all of them. */

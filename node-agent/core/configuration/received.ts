@@ -21,6 +21,7 @@ import { addedNodeOf } from "./added-node.ts"
 import { mayHaveLeftWitness } from "./lost-witness.ts"
 import { needsOwnRing, orderHere, standingBy } from "./other-sites.ts"
 import { awaitsStop, wouldForgetOwner } from "./preconditions.ts"
+import { needsEnvelope } from "./registering.ts"
 import { portionPause } from "./sending.ts"
 import { collectSent, takeUp } from "./spread.ts"
 import type { ChangeStep } from "./state.ts"
@@ -53,8 +54,9 @@ export function onRegistered(step: ChangeStep, registered: RegisteredConfigurati
   const { version } = registered
   const { document: _, ...noted } = registered
   const before = node.configuration.registered
+  const neededEnvelope = needsEnvelope(node)
   node.configuration = { ...node.configuration, registered: noted }
-  if (noted.isStale && !before?.isStale) postSoon(node)
+  if (needsEnvelope(node) && !neededEnvelope) postSoon(node)
   if (noted.isRefused && !before?.isRefused && version > node.config.version) {
     const detail = `version ${version} is not sealed with a ring key of this node`
     report(step, "witness-document-refused", node.self.name, detail)

@@ -5,6 +5,7 @@
  */
 
 import type { Instant } from "../../../protocol/units.ts"
+import { relayedCharactersMax } from "../../../protocol/witness/envelope.ts"
 import { hasQuorum, hasVotedQuorum } from "../quorum/rights.ts"
 import { usesClearMemos } from "../quorum/sealing.ts"
 import type { View } from "../quorum/state.ts"
@@ -39,11 +40,24 @@ export function haveOtherSites(node: ChangeState): boolean {
   return siteWithout(node) === undefined
 }
 
-/** Whether the witness has the active configuration in clear, or under a dropped ring key (SPEC KR10). */
+/** Whether this node should post the active configuration again, so that the witness stores its document. */
 export function isEnvelopeDue(node: ChangeState, now: Instant): boolean {
   const { registered, prepared } = node.configuration
-  if (!registered?.isStale || registered.checksum !== node.config.checksum) return false
+  if (!needsEnvelope(node) || registered?.checksum !== node.config.checksum) return false
   return prepared === undefined && !usesClearMemos(node) && hasVotedQuorum(node, now)
+}
+
+/**
+ * Whether the witness has its document in clear or under a dropped ring key (SPEC KR10), or lacks one that
+ * this node can supply (W19.3).
+ */
+export function needsEnvelope({ configuration: { registered, document = "" } }: ChangeState): boolean {
+  return registered?.isStale === true || (registered?.undocumented === true && relayed(document) !== "")
+}
+
+/** Without the document, the witness knows the version, and other nodes send the configuration (SPEC LC1). */
+export function relayed(document: string): string {
+  return document.length > relayedCharactersMax ? "" : document
 }
 
 /**

@@ -174,14 +174,14 @@ function openList(node: QuorumState, keys: EnvelopeKeys, { version, text }: Memo
 function openConfiguration(
   node: QuorumState,
   keys: EnvelopeKeys,
-  { version, checksum, document: stored, label }: RegisteredConfiguration,
+  { version, checksum, document: stored, label, undocumented }: RegisteredConfiguration,
 ): RegisteredConfiguration {
   // The reply has only the label, which names the key of the stored document. If this node lacks that key,
   // `isStale` asks for the configuration to be posted again. A false label can only cause or omit such a
   // post.
   if (stored === undefined) {
     const isStale = label !== undefined && keys.every((key) => labelOf(key) !== label)
-    return { version, checksum, ...(isStale && { isStale }) }
+    return { version, checksum, ...(isStale && { isStale }), ...(undocumented && { undocumented }) }
   }
   const envelope = parseEnvelope(stored)
   const document = envelope && open(keys, documentBinding(node, envelope.label), envelope)?.text

@@ -43,3 +43,22 @@ test("without a vote of the witness it is refused", () => {
   world.run(10_000)
   expect(apply(world, 1, moved(three, 2, "north"))).toContain("[LC13]")
 })
+
+test("[W19] a site that missed the change gets it from a witness that was restored and registered by hand", () => {
+  const world = changeableWorld(moved(twoSites(), 1, ""), 5)
+  world.start()
+  expect(world.runUntil(() => world.active("ledger").length === 1, 20_000)).toBe(true)
+  world.run(60_000)
+  const backup = world.arbiter
+  world.kill(3, 4)
+  expect(apply(world, 1, moved(twoSites(), 2, "north"))).toContain("version 2 is active")
+  world.witness.rollBack(backup)
+  world.witness.register(world.newest)
+  for (const id of [3, 4]) world.start(id)
+  world.run(60_000)
+  for (const id of [1, 2, 3, 4]) world.command(id, { kind: "witness-accept" })
+  world.run(60_000)
+  expect(versions(world)).toEqual(["1:2", "2:2", "3:2", "4:2"])
+  expect(world.active("ledger")).toHaveLength(1)
+  expect(world.violations).toEqual([])
+})

@@ -1,6 +1,7 @@
 /** What nodes leave at the witness is neither readable nor writable with a credential. */
 import { expect, it } from "vitest"
 import { incarnation, nodeId } from "../../../protocol/units.ts"
+import { formatEnvelope } from "../../../protocol/witness/envelope.ts"
 import { send, sendAsOperator, TestCluster } from "../witness-client.ts"
 
 async function changed(): Promise<TestCluster> {
@@ -35,6 +36,23 @@ it("[W27] stores no document of an operator", async () => {
   expect(await documentForNodes(cluster)).toBe("of-the-nodes")
   expect((await cluster.configure({ version: 3, document: "other" })).status).toBe(200)
   expect(await documentForNodes(cluster)).toBeUndefined()
+})
+
+it("[W19] takes the envelope of a version that an operator registered from a node", async () => {
+  const cluster = await changed()
+  await cluster.configure({ version: 3, checksum: "third" })
+  const offer = async (checksum: string, document: string) => {
+    const ring = { sequence: 2, representative: nodeId(1), incarnation: incarnation(1) }
+    const registration = { text: JSON.stringify({ version: 3, checksum }), document, majorityAlone: true }
+    return (await cluster.node(1).post([], { view: { ring, members: [nodeId(1)] }, registration }))
+      .configuration
+  }
+  const envelope = formatEnvelope({ label: "1-0", sealed: "sealed" })
+  const lacking = { version: 3, checksum: "third", undocumented: true }
+  expect(await offer("other", envelope)).toEqual(lacking)
+  expect(await offer("third", "in-clear")).toEqual(lacking)
+  expect(await offer("third", envelope)).not.toHaveProperty("undocumented")
+  expect(await documentForNodes(cluster)).toBe(envelope)
 })
 
 it.each(["read", "admin"])(

@@ -31,11 +31,14 @@ export function registered(
   return isSame && replacesDocument(stored, document) ? { ...stored, document } : undefined
 }
 
-/** A document gives way to an envelope under another key (SPEC KR10), and a clear one also to none. */
+/**
+ * An envelope is stored if there is no document (SPEC W19.3), or one under another key (KR10). A clear
+ * document is also removed if the node offers none.
+ */
 function replacesDocument({ document: stored }: WitnessConfiguration, offered: string): boolean {
-  if (!stored) return false
-  if (offered === "") return labelOf(stored) === clear
-  return labelOf(offered) !== clear && labelOf(offered) !== labelOf(stored)
+  const label = stored ? labelOf(stored) : undefined
+  if (offered === "") return label === clear
+  return labelOf(offered) !== clear && labelOf(offered) !== label
 }
 
 const clear = "clear"
@@ -83,7 +86,7 @@ export function configurationInReply(
 ): Reply["configuration"] {
   const isOutdated =
     summary.configuration.version < version || isOtherProposal({ version, checksum }, submissionOf(summary))
-  // A file that the nodes registered has no document (W19).
-  if (!document) return { version, checksum }
+  // A file has no document (W19), and neither has a version that an operator registered.
+  if (!document) return { version, checksum, undocumented: true }
   return isOutdated ? { version, checksum, document } : { version, checksum, label: labelOf(document) }
 }
