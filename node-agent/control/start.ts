@@ -2,15 +2,16 @@
  * Starts the control process: this program with the hidden command `control`. It inherits standard error for
  * the log, the socket pair as descriptor 3 and the agent's lock as descriptor 4.
  */
-import { spawn } from "node:child_process"
 import { Duplex } from "node:stream"
+import { tryOr } from "../../protocol/result.ts"
 import type { RealtimeReport } from "../host/kernel/realtime.ts"
+import { signalOfStatus, spawnBelowShell } from "../host/programs/shell-parent.ts"
 import type { ControlProcess } from "./link.ts"
 import { Urgency } from "./urgency.ts"
 
 export interface SpawnedControl extends ControlProcess {
-  /** `undefined` if the process could not be started. */
-  readonly pid: number | undefined
+  /** The id of the shell that is its parent. `undefined` if that could not be started. */
+  readonly shellPid: number | undefined
 }
 
 const controlSubcommand = "control"
@@ -41,14 +42,17 @@ export function spawnControl(
 ): SpawnedControl {
   const [executable = process.execPath, ...parameters] = program
   const inherited = eagerFlags.filter((flag) => process.execArgv.includes(flag))
-  const child = spawn(executable, [...inherited, ...parameters, controlSubcommand], {
-    stdio: ["ignore", "ignore", "inherit", "pipe", lockDescriptor],
-  })
-  const socket = child.stdio[controlDescriptor]
+  const command = [executable, ...inherited, ...parameters, controlSubcommand]
+  const shell = spawnBelowShell("quorumbeat-control", command, lockDescriptor)
+  const socket = shell.stdio?.[controlDescriptor]
+  /** Unknown until the shell has printed it, and forgotten once the shell has reaped the process. */
+  let pid: number | undefined
+  let isReaped = false
+  let isCondemned = false
   let reason = ""
-  const urgency = new Urgency((isUrgent) => child.pid !== undefined && setUrgent?.(child.pid, isUrgent))
+  const urgency = new Urgency((isUrgent) => pid !== undefined && setUrgent?.(pid, isUrgent))
   const control: SpawnedControl = {
-    pid: child.pid,
+    shellPid: shell.pid,
     get backlog() {
       return socket instanceof Duplex ? socket.writableLength : 0
     },
@@ -60,28 +64,44 @@ export function spawnControl(
       if (socket instanceof Duplex) socket.end()
     },
     kill: () => {
-      child.kill("SIGKILL")
+      isCondemned = true
+      // The process may have just exited.
+      tryOr(() => pid !== undefined && process.kill(pid, "SIGKILL"), false)
     },
     received: () => undefined,
     ended: () => undefined,
   }
-  const isGone = once(() => control.ended(reason))
-  child.on("error", (cause) => {
-    // The process could not be started or signalled. Without a process id there will be no exit event.
-    reason = cause.message
-    if (child.pid === undefined) isGone()
+  shell.stdout?.on("data", (line: Buffer) => {
+    if (isReaped) return
+    pid = Number(line) || undefined
+    if (isCondemned) control.kill()
   })
-  child.on("exit", (status, signal) => {
-    reason = signal === null ? `exit status ${status}` : `signal ${signal}`
-    urgency.close()
+  // The shell has ended without printing the id. A closed socket is then the only way to end the process.
+  shell.stdout?.on("end", () => pid === undefined && socket?.destroy())
+  shell.on("error", (cause) => {
+    reason = cause.message
+  })
+  shell.on("exit", (status, ownSignal) => {
+    const signal = ownSignal ?? signalOfStatus(status)
+    reason = signal === undefined ? `exit status ${status}` : `signal ${signal}`
+    // Only the shell was killed. The socket stays open until the process has followed it, because a closed
+    // socket would make the process stop its services (SPEC H3).
+    if (ownSignal !== null) return control.kill()
+    isReaped = true
+    pid = undefined
     socket?.destroy()
-    isGone()
+  })
+  // The shell has exited or could not be started, and the socket is closed.
+  shell.on("close", () => {
+    pid = undefined
+    urgency.close()
+    control.ended(reason)
   })
   if (socket instanceof Duplex) {
     socket.on("data", (chunk: Buffer) => control.received(chunk))
     // The process has closed its socket without exiting, so it can no longer be used.
-    socket.on("close", () => child.kill("SIGKILL"))
-    socket.on("error", () => child.kill("SIGKILL"))
+    socket.on("close", control.kill)
+    socket.on("error", control.kill)
   }
   return control
 }
@@ -90,13 +110,4 @@ export function spawnControl(
 export function ownProgram(moreFlags: readonly string[] = []): readonly string[] {
   const [, script] = process.argv
   return [process.execPath, ...controlFlags, ...moreFlags, ...(script === undefined ? [] : [script])]
-}
-
-function once(work: () => void): () => void {
-  let done = false
-  return () => {
-    if (done) return
-    done = true
-    work()
-  }
 }

@@ -252,7 +252,7 @@ class Agent {
   #startControl(): ControlProcess {
     const { lockDescriptor, realtime } = this.#options
     const control = realtime.forChildren(() => spawnControl(ownProgram(), lockDescriptor, realtime))
-    if (this.#orphans !== undefined) this.#orphans.own = control.pid
+    if (this.#orphans !== undefined) this.#orphans.own = control.shellPid
     return control
   }
 

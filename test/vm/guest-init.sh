@@ -113,7 +113,8 @@ if [ "$VM_fault" = resumed-kill ]; then
   await /run/job && sleep $((2 * VM_timeout))
 fi
 
-CONTROL=$(cat "/proc/$AGENT/task/$AGENT/children")
+SHELL_PID=$(tr -d ' ' <"/proc/$AGENT/task/$AGENT/children")
+CONTROL=$(cat "/proc/$SHELL_PID/task/$SHELL_PID/children")
 case $VM_fault in
   stop) kill -STOP $AGENT ;;
   kill | idle-kill | resumed-kill) kill -KILL $AGENT ;;

@@ -71,7 +71,7 @@ stop_keepalived a1
 served_by a2 "keepalived has stopped on the owner"
 start_keepalived a1 --check
 served_by a1 "failback"
-on a1 'kill -STOP $(cat /run/agent) $(/usr/bin/pgrep -P $(cat /run/agent))'
+on a1 'kill -STOP $(cat /run/agent) $(/usr/bin/pgrep -P $(/usr/bin/pgrep -d, -P $(cat /run/agent)))'
 served_by a2 "the owner's agent hangs"
 on a1 "$ip address | grep -q 10.0.0.57/" || fail "a1 should still have the address"
 $ip neighbour replace 10.0.0.57 dev lan lladdr "$(on a1 'cat /sys/class/net/eth0/address')"

@@ -119,7 +119,7 @@ async function moveJob(from: PairedMachine, to: PairedMachine): Promise<void> {
 
 async function hang(a1: PairedMachine, a2: PairedMachine): Promise<string> {
   await moveJob(a1, a2)
-  await a2.run("kill -STOP $AGENT $(pgrep -P $AGENT) && test -e /run/job")
+  await a2.run("kill -STOP $AGENT $(pgrep -P $(pgrep -P $AGENT)) && test -e /run/job")
   const from = performance.now()
   const seconds = () => Math.round((performance.now() - from) / 1000)
   await a2.exited()

@@ -2,6 +2,7 @@
  * The questions about a service's ports, and those with which a rehearsal makes this node a client. It sends
  * packets only to addresses that its own configuration has for the service (SPEC LN13.8).
  */
+
 import { lookup } from "node:dns/promises"
 import { isIPv6 } from "node:net"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -11,6 +12,7 @@ import { viewOf } from "../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { type Knock, knock } from "../../host/kernel/knock.ts"
 import { loadNative } from "../../host/kernel/native.ts"
+import { realtimePid } from "../../host/programs/shell-parent.ts"
 import { type Ruleset, readOwnRuleset } from "../firewall/ruleset.ts"
 import { allEntrances, entrancesOn } from "./addresses.ts"
 import { type Admission, admissionAt } from "./admission.ts"
@@ -199,9 +201,8 @@ async function inspect(name: string, ports: PortWatch): Promise<Inspection> {
   const foreign = await table.foreignTo(
     viewOf(place.config, place.node.id).services.filter((each) => each.name !== name),
   )
-  const others = socketsIn(
-    foreign.filter(({ lineage }) => ![process.pid, process.ppid].includes(lineage[0]?.pid ?? 0)),
-  )
+  const agent = [process.pid, realtimePid()]
+  const others = socketsIn(foreign.filter(({ lineage }) => !agent.includes(lineage[0]?.pid ?? 0)))
   const blockOf = ruleset && firewallAt(place, ruleset)
   const doors =
     blockOf &&

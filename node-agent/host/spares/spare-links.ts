@@ -3,8 +3,7 @@
  * Nothing here waits for a device. Frames that a process does not accept are dropped, as on any link.
  */
 
-import { type ChildProcess, spawn } from "node:child_process"
-import { constants } from "node:os"
+import type { ChildProcess } from "node:child_process"
 import { Duplex } from "node:stream"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { diskTimeMax, formatSpareLink, spareTimings } from "../../../protocol/configuration/spare-links.ts"
@@ -12,6 +11,7 @@ import type { NodeId } from "../../../protocol/units.ts"
 import type { LogFields, LogLevel } from "../../core/step/effects.ts"
 import type { UnfitLink } from "../../core/step/events.ts"
 import { type DiskTrouble, type SpareLinkReport, spareIsStarting } from "../../status/report/host-status.ts"
+import { signalOfStatus, spawnBelowShell } from "../programs/shell-parent.ts"
 import { encodeMessage, MessageReader, type SpareSetup } from "./messages.ts"
 
 export interface SpareLinksOptions {
@@ -37,25 +37,11 @@ const restartAfter = 2_000
 const hangsAfter = 5
 const startHangsAfter = 20
 
-/**
- * A shell at normal priority is the parent of the process (SPEC SL8). While Linux reaps a process, it
- * busy-waits for the last thread to finish exiting. The agent would preempt that thread, and on one CPU it
- * would wait forever. Like the process, the shell outlasts the signals that stop the agent. Its own messages
- * stay out of the log.
- */
-const parentScript = 'trap : HUP INT TERM; exec 4>&2 2>/dev/null; (exec "$@" 2>&4 4>&-); exit $?'
-
 export function spawnSpareLink(program: readonly string[], parameters: readonly string[]): ChildProcess {
-  const command = [...program, spareSubcommand, ...parameters]
-  return spawn("/bin/sh", ["-c", parentScript, "quorumbeat-link", ...command], {
-    stdio: ["ignore", "ignore", "inherit", "pipe"],
-  })
-}
-
-/** The shell reports a signal as 128 plus its number. */
-function causeOfExit(status: number | null): string {
-  const [signal] = Object.entries(constants.signals).find(([, number]) => 128 + number === status) ?? []
-  return signal ?? String(status)
+  const shell = spawnBelowShell("quorumbeat-link", [...program, spareSubcommand, ...parameters])
+  // The id of the process is not needed, but an open pipe would keep the agent from exiting.
+  shell.stdout?.once("data", () => shell.stdout?.destroy())
+  return shell
 }
 
 export class SpareLinks {
@@ -186,7 +172,7 @@ class SpareLink {
     this.#child = child
     child.on("error", ({ message }) => this.#ended(child, message))
     child.on("exit", (status, signal) =>
-      this.#ended(child, `its process exited (${signal ?? causeOfExit(status)})`),
+      this.#ended(child, `its process exited (${signal ?? signalOfStatus(status) ?? status})`),
     )
     if (!(socket instanceof Duplex)) return
     this.#socket = socket

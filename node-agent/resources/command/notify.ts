@@ -2,11 +2,13 @@
  * A command with `notify = true` is called like keepalived's notify scripts (SPEC S43). Such a script sets a
  * state that may outlast a reboot, so it is also called on nodes that never ran the service.
  */
+
 import { join } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { readOptional } from "../../host/kernel/optional-files.ts"
 import { NotBegun } from "../../host/programs/outcome.ts"
+import { realtimePid } from "../../host/programs/shell-parent.ts"
 import type { Change, DriverContext } from "../context.ts"
 import { ProgramResource, type Programs } from "../program.ts"
 import { neverStarted, type Resource, type StandbyState } from "../resource.ts"
@@ -29,7 +31,7 @@ class NotifyScripts {
   readonly #context: DriverContext
   readonly #path: string
   /** The real-time process. A new agent repeats the state, and a new control process does not. */
-  readonly #agent = String(process.ppid)
+  readonly #agent = String(realtimePid())
   #state: string | undefined
 
   constructor(config: CommandResource, context: DriverContext) {

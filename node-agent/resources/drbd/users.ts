@@ -2,6 +2,7 @@
  * Finds the processes and mounts that use a DRBD device. It reads only /proc and /sys, because any access to
  * the file system on a suspended device may hang.
  */
+
 import { readlinkSync, realpathSync } from "node:fs"
 import { join, relative } from "node:path"
 import { setImmediate as yieldTurn } from "node:timers/promises"
@@ -10,6 +11,7 @@ import { millis } from "../../../protocol/units.ts"
 import { listOptional, readOptional } from "../../host/kernel/optional-files.ts"
 import { sendSignal } from "../../host/programs/processes.ts"
 import { ask } from "../../host/programs/query.ts"
+import { realtimePid } from "../../host/programs/shell-parent.ts"
 
 export interface Mount {
   readonly id: string
@@ -111,7 +113,8 @@ async function usersOf(minors: readonly number[]): Promise<readonly number[]> {
       found.add(pid)
     await yieldTurn()
   }
-  return [...found].filter((pid) => ![1, process.pid, process.ppid].includes(pid))
+  const spared = [1, process.pid, process.ppid, realtimePid()]
+  return [...found].filter((pid) => !spared.includes(pid))
 }
 
 /** The processes that have mapped a file. Reading `maps` can hang behind a page fault, so a child does it. */

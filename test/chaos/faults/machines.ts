@@ -70,6 +70,14 @@ export const machineFaults: readonly Step[] = [
       run: () => signalAll([pid], signal),
     }
   }),
+  atNode("kill-shell", 1, ({ name, isRunning, controlShellPid }) =>
+    !isRunning || controlShellPid === undefined
+      ? undefined
+      : {
+          text: `the shell above the control process of ${name} is killed`,
+          run: () => signalAll([controlShellPid], "SIGKILL"),
+        },
+  ),
   atNode("freeze", 2, ({ name, machine }) => ({
     text: `all processes of ${name} freeze`,
     run: () => machine.signal("SIGSTOP"),

@@ -8,10 +8,11 @@ import { afterAll, describe, expect, it, onTestFinished } from "vitest"
 import { LineReader } from "../../../node-agent/control/line-reader.ts"
 import type { FromControl, ToControl } from "../../../node-agent/control/messages.ts"
 import { readActivation } from "../../../node-agent/control/services/activation-file.ts"
-import { spawnControl } from "../../../node-agent/control/start.ts"
+import { type SpawnedControl, spawnControl } from "../../../node-agent/control/start.ts"
 import { createNodeKey } from "../../../node-agent/host/files/key.ts"
 import { monotonicNow } from "../../../node-agent/host/kernel/clock.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
+import { childrenOf } from "../../support/cluster/child.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { clusterConfig, eventually, inMilliseconds, summaryOf, temporaryDirectory } from "./fixtures.ts"
 
@@ -63,11 +64,25 @@ describe("the control process", { timeout: 20_000 }, () => {
     expect(readActivation(directory, ledger)).toBeUndefined()
   })
 
+  it("[H2] is killed with its shell, and leaves its services to the next one", async () => {
+    const { directory, control } = agentOf(quick)
+    const first = control()
+    await first.connected()
+    first.start(1, "1.1.1")
+    await first.event("service-started")
+    const pid = pidOf(first.process)
+    process.kill(first.process.shellPid ?? Number.NaN, "SIGKILL")
+    expect(await first.gone).toBe("signal SIGKILL")
+    await eventually(() => !isAlive(pid))
+    expect(existsSync(join(directory, "runs"))).toBe(true)
+    expect(await control().connected()).toMatchObject([{ state: "running" }])
+  })
+
   it("answers after SIGSTOP and SIGCONT, and starts nothing late", async () => {
     const { directory, control } = agentOf(quick)
     const first = control()
     await first.connected()
-    const pid = first.process.pid ?? 0
+    const pid = pidOf(first.process)
     process.kill(pid, "SIGSTOP")
     first.send({
       kind: "effect",
@@ -208,6 +223,10 @@ function agentOf(scripts: Scripts, witness?: object) {
     return running
   }
   return { directory, control }
+}
+
+function pidOf({ shellPid = 0 }: SpawnedControl): number {
+  return childrenOf(shellPid)[0] ?? Number.NaN
 }
 
 function controlOf(lockDescriptor: number) {

@@ -2,6 +2,7 @@ import { existsSync, readdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { type Sequence, stopAll } from "../../../../node-agent/control/services/sequence/sequence.ts"
+import { realtimePid } from "../../../../node-agent/host/programs/shell-parent.ts"
 import type { CommandResource } from "../../../../node-agent/resources/command/description.ts"
 import type { NodeStatus } from "../../../../node-agent/status/report/status.ts"
 import { millis } from "../../../../protocol/units.ts"
@@ -84,7 +85,7 @@ describe("[S43] notify scripts", () => {
     const { see, notes, directory } = await notified()
     await see("passing")
     for (const name of readdirSync(directory))
-      if (name.endsWith(".notified")) writeFileSync(join(directory, name), `${process.ppid + 1} stop`)
+      if (name.endsWith(".notified")) writeFileSync(join(directory, name), `${realtimePid() + 1} stop`)
     await (await notified({}, gated, directory)).see("passing")
     expect(notes()).toEqual(["BACKUP", "BACKUP"])
   })

@@ -1,0 +1,52 @@
+// How the control process ends, below a parent that has real-time priority and a single CPU.
+import { spawn, spawnSync } from "node:child_process"
+import { once } from "node:events"
+import { readFileSync } from "node:fs"
+import { join } from "node:path"
+import { expect, it, onTestFinished } from "vitest"
+
+const source = (path: string) => JSON.stringify(join(import.meta.dirname, "../../../node-agent", path))
+const kills = 25
+
+// Like the control process, it has several threads. It reports its id when it has started.
+const standIn = `require("fs").writeSync(3, String(process.pid)); setInterval(() => undefined, 1_000)`
+
+// Takes the place of the agent. It prints the CPU time that it has spent in the kernel, in ms.
+const program = `
+  import { readdirSync, readFileSync } from "node:fs"
+  import { spawnControl } from ${source("control/start.ts")}
+  import { loadNative } from ${source("host/kernel/native.ts")}
+  import { prepareRealtime } from ${source("host/kernel/realtime.ts")}
+  await prepareRealtime({ scheduling: "auto", processors: [], holdLatency: false }, (await loadNative()).value)
+  const before = process.cpuUsage()
+  for (let count = 0; count < ${kills}; count += 1) {
+    const control = spawnControl([process.execPath, "-e", ${JSON.stringify(standIn)}], 0)
+    const pid = await new Promise((resolve) => (control.received = resolve))
+    // As htop does. The kernel has to remove these entries when the threads exit.
+    for (const thread of readdirSync(\`/proc/\${pid}/task\`)) readFileSync(\`/proc/\${pid}/task/\${thread}/stat\`)
+    control.kill()
+    console.log(await new Promise((resolve) => (control.ended = resolve)))
+  }
+  console.log(process.cpuUsage(before).system / 1000)
+`
+
+it("[H2] the agent does not spin in the kernel when its control process is killed", async () => {
+  const [, cpu = "0"] = /^Cpus_allowed_list:\s+(\d+)/m.exec(readFileSync("/proc/self/status", "utf8")) ?? []
+  const flags = ["--single-threaded-gc", "--input-type=module"]
+  const agent = spawn("taskset", ["--cpu-list", cpu, process.execPath, ...flags, "-e", program], {
+    stdio: ["ignore", "pipe", "inherit"],
+  })
+  onTestFinished(() => {
+    if (agent.exitCode !== null) return
+    // A process that spins in the kernel dies only once it has lost its priority.
+    spawnSync("chrt", ["--other", "--pid", "0", `${agent.pid}`])
+    agent.kill("SIGKILL")
+  })
+  let output = ""
+  agent.stdout.on("data", (chunk) => (output += chunk))
+  await once(agent, "close")
+  const lines = output.trim().split("\n")
+  expect(lines.slice(0, -1)).toEqual(Array(kills).fill("signal SIGKILL"))
+  // Each spin costs about a second, and a direct parent spins after about every third kill.
+  expect(Number(lines.at(-1))).toBeLessThan(2_000)
+}, 120_000)
