@@ -5,7 +5,18 @@ import type { Course } from "./course.ts"
 
 /** None of these ends the processes of the spared node. */
 const steps = [
-  ...["power", "site-power", "reboot", "kill", "signal", "freeze", "crash", "full-disk", "restart"],
+  ...[
+    "power",
+    "site-power",
+    "reboot",
+    "kill",
+    "signal",
+    "kill-shell",
+    "freeze",
+    "crash",
+    "full-disk",
+    "restart",
+  ],
   ...["cable", "one-way", "wan", "wan-one-way", "site-cut-off", "witness", "uplink", "name-server"],
   ...["move", "standby", "maintenance", "stop", "ticket-move", "rehearse", "mistake"],
 ]

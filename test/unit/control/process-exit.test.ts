@@ -8,8 +8,8 @@ import { expect, it, onTestFinished } from "vitest"
 const source = (path: string) => JSON.stringify(join(import.meta.dirname, "../../../node-agent", path))
 const kills = 25
 
-// Like the control process, it has several threads. It reports its id when it has started.
-const standIn = `require("fs").writeSync(3, String(process.pid)); setInterval(() => undefined, 1_000)`
+// Like the control process, it has several threads. It reports its id and its parent's when it has started.
+const standIn = `require("fs").writeSync(3, process.pid + " " + process.ppid); setInterval(() => undefined, 1_000)`
 
 // Takes the place of the agent. It prints the CPU time that it has spent in the kernel, in ms.
 const program = `
@@ -21,11 +21,12 @@ const program = `
   const before = process.cpuUsage()
   for (let count = 0; count < ${kills}; count += 1) {
     const control = spawnControl([process.execPath, "-e", ${JSON.stringify(standIn)}], 0)
-    const pid = await new Promise((resolve) => (control.received = resolve))
+    const [pid, parent] = String(await new Promise((resolve) => (control.received = resolve))).split(" ")
+    const policy = readFileSync(\`/proc/\${parent}/stat\`, "utf8").split(" ")[40]
     // As htop does. The kernel has to remove these entries when the threads exit.
     for (const thread of readdirSync(\`/proc/\${pid}/task\`)) readFileSync(\`/proc/\${pid}/task/\${thread}/stat\`)
     control.kill()
-    console.log(await new Promise((resolve) => (control.ended = resolve)))
+    console.log(await new Promise((resolve) => (control.ended = resolve)), "below policy", policy)
   }
   console.log(process.cpuUsage(before).system / 1000)
 `
@@ -46,7 +47,8 @@ it("[H2] the agent does not spin in the kernel when its control process is kille
   agent.stdout.on("data", (chunk) => (output += chunk))
   await once(agent, "close")
   const lines = output.trim().split("\n")
-  expect(lines.slice(0, -1)).toEqual(Array(kills).fill("signal SIGKILL"))
-  // Each spin costs about a second, and a direct parent spins after about every third kill.
+  // Policy 0 is normal priority.
+  expect(lines.slice(0, -1)).toEqual(Array(kills).fill("signal SIGKILL below policy 0"))
+  // A spin costs about a second. Not every kernel spins, so the policy is checked as well.
   expect(Number(lines.at(-1))).toBeLessThan(2_000)
 }, 120_000)
