@@ -58,7 +58,8 @@ export function watchProblems(
   for (const problem of shown) {
     if (next.has(keyOf(problem))) continue
     const { since = now, isLasting: wasLasting = false, pagedBy: previous } = known.get(keyOf(problem)) ?? {}
-    const wait = (problem.kind && waitsMs[problem.kind]) ?? usualWaitMs
+    // An echo must not count as lasting before the problem that it repeats does.
+    const wait = problem.isEcho ? longestWaitMs : ((problem.kind && waitsMs[problem.kind]) ?? usualWaitMs)
     const isLasting = wasLasting || isOverdue || (!isStarting && now - since >= wait)
     // The node that raises the problem's event comes first, so that both give one page.
     // A link is the one own problem that two nodes have.

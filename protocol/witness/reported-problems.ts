@@ -30,6 +30,8 @@ const problemSchema = v.object({
   own: flag,
   /** An operator has caused it, for example by a standby. */
   planned: flag,
+  /** It only repeats a problem that another site lists under the same subject. */
+  echo: flag,
 })
 
 export const problemReportSchema = v.object({

@@ -152,6 +152,7 @@ function reported(problem: WatchedProblem, wallOffset: number): ReportedProblem 
     lasting,
     own,
     planned,
+    echo: problem.isEcho,
   }
 }
 

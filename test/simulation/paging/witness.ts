@@ -23,6 +23,7 @@ import {
 } from "../../../worker/portable/alerts/outbox/state.ts"
 import { traitsOf } from "../../../worker/portable/alerts/receivers/receiver.ts"
 import { advance, isContradicted, nextAdvance, noAlerts } from "../../../worker/portable/alerts/router.ts"
+import type { Silence } from "../../../worker/portable/alerts/suppression.ts"
 import type { WitnessConfiguration } from "../../../worker/portable/arbiter/configuration.ts"
 import { alertFile, type SimulatedReceiver } from "./receiver.ts"
 
@@ -31,6 +32,7 @@ const receivers = new Map(alertFile.receivers.map((receiver) => [receiver.name, 
 export class PagingWitness {
   alerts = noAlerts
   configuration: WitnessConfiguration
+  silences: readonly Silence[] = []
   /** What counts against the quota. A write is a stored record or a run of the router. */
   readonly usage = { posts: 0, writes: 0 }
   readonly violations: string[] = []
@@ -105,7 +107,8 @@ export class PagingWitness {
     })
     const isDue = (nextAdvance(this.alerts) ?? Infinity) <= now
     if (signals.length === 0 && !isDue && !isContradicted(this.alerts, evidence)) return
-    const context = { cluster, rules: alertFile.rules, silences: [], publicUrl: undefined, evidence }
+    const { silences } = this
+    const context = { cluster, rules: alertFile.rules, silences, publicUrl: undefined, evidence }
     const { state, notifications } = advance(this.alerts, signals, context, now)
     this.violations.push(...misplaced(this.alerts.incidents, state.incidents, signals))
     this.alerts = state

@@ -69,6 +69,7 @@ function ticketMoved(
       cause: `e${epoch}`,
       // The previous site, because an incident there can explain the move.
       site: from.site,
+      movedTo: to.site,
     }),
   ]
 }

@@ -169,6 +169,7 @@ function startEvents(
     // The previous node, because an incident there can explain the takeover.
     site: ranOn.site,
     node: name(ranOn.node),
+    ...(ranOn.site !== summary.site && { movedTo: summary.site }),
   })
   return [started, takeover]
 }

@@ -90,13 +90,44 @@ function isAboutService({ kind, severity }: PlacedEvent): boolean {
 }
 
 /** A partition concerns both its ends. If the first site is silenced as a whole, the second one is paged. */
-export function fromUnsilencedEnd(
+export function fromUnsilencedEnd(event: PlacedEvent, context: RoutingContext, now: WallTime): PlacedEvent {
+  return isSiteSilenced(event, context, now) ? { ...event, site: event.peer, peer: event.site } : event
+}
+
+/** A failover concerns both sites too. If the old site is silenced as a whole, the new one is paged. */
+export function atUnsilencedSuccessor(
   event: PlacedEvent,
-  { cluster, silences }: RoutingContext,
+  incidents: Incidents,
+  context: RoutingContext,
   now: WallTime,
 ): PlacedEvent {
-  const ofSite = { ...conditionOf(event, now).labels, cluster, kind: "", subject: "", peer: "" }
-  return bySilence(ofSite, silences, now) ? { ...event, site: event.peer, peer: event.site } : event
+  if (event.movedTo === undefined || !isSiteSilenced(event, context, now)) return event
+  if (event.kind === "takeover" && !isUnreportedFailover(event, incidents, now)) return event
+  // A takeover is otherwise `info`, and explained by its old node, because its cause has a page.
+  return { ...event, site: event.movedTo, node: undefined, severity: "warning" }
+}
+
+function isSiteSilenced(event: PlacedEvent, { cluster, silences }: RoutingContext, now: WallTime): boolean {
+  const ofSite = { ...conditionOf(event, now).labels, cluster, kind: "", subject: "", peer: "", node: "" }
+  return bySilence(ofSite, silences, now) !== undefined
+}
+
+/** A service usually runs at its new site within this time of the last sign of trouble at the old one. */
+const failoverMs = 120_000
+
+/** Whether a fault preceded the takeover, and its site released the ticket, which raises no `mandate-moved`. */
+function isUnreportedFailover(event: PlacedEvent, incidents: Incidents, now: WallTime): boolean {
+  const isRecent = (at: WallTime | undefined): boolean => at !== undefined && now - at < failoverMs
+  const isCause = (incident: Incident): boolean =>
+    incident.labels.site === event.site &&
+    (incident.subject === `service ${event.subject}` || incident.labels.node === event.node) &&
+    (incident.severity === "critical" || incident.isOutage === true) &&
+    incident.plannedUntil === undefined &&
+    (isActive(incident) || isRecent(incident.endedAt))
+  const isReport = ({ kind, labels, eventAt }: Incident): boolean =>
+    kind === "mandate-moved" && labels.site === event.movedTo && isRecent(eventAt)
+  const all = [...incidents.values()]
+  return all.some(isCause) && !all.some(isReport)
 }
 
 interface Routing {

@@ -77,6 +77,8 @@ export interface PlacedEvent extends ReportedEvent {
   /** The second site or node, if the event is about two. */
   readonly peer?: string | undefined
   readonly node?: string | undefined
+  /** For a service or ticket that has left `site`: its new site. */
+  readonly movedTo?: string | undefined
   /** When the condition began, if the witness waited before it raised the event. */
   readonly beganAt?: WallTime | undefined
   /** For an interruption of a service: the post that brought it reported the service as running again. */

@@ -208,17 +208,20 @@ interface Beginning {
 }
 
 /** A condition that has not ended is reported again. Returns `known` if the report has no news. */
-function repeated(known: Incident, { event, lasts, plannedUntil }: Beginning): Incident {
+function repeated(known: Incident, { event, entry, rule, lasts, plannedUntil }: Beginning): Incident {
   const { detail } = event
   const reported = originOf(event.id)
   // The witness sees only that a node is missing. The node's neighbours know why.
   if (known.plannedUntil !== undefined && reported === undefined) return known
   const isNews = known.detail !== detail || lasts !== undefined || isBefore(known.reported, reported)
   if (!isNews) return known
+  // A failover out of a silenced site must page even if it follows a takeover that did not.
+  const severity = event.movedTo === undefined ? known.severity : severityOf(entry, event, rule)
   return {
     ...known,
     detail,
-    labels: lasts === undefined ? known.labels : { ...known.labels, ...placeOf(event) },
+    severity,
+    labels: lasts === undefined ? known.labels : { ...known.labels, ...placeOf(event), severity },
     reported,
     plannedUntil: plannedUntil && (known.plannedUntil ?? plannedUntil),
     eventAt: lasts === undefined ? known.eventAt : event.at,

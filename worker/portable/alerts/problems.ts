@@ -116,12 +116,14 @@ function openIn(
   const isExplained = named.some(
     ({ problem }) => problem.kind === "node-down" || (problem.lasting && !problem.planned),
   )
-  for (const { problem, list } of all)
-    if (!problem.planned && !named.some((each) => each.problem === problem))
-      add(
-        { ...problem, kind: "site-degraded", subject: list.site, lasting: problem.lasting && !isExplained },
-        list,
-      )
+  // The site that has the problem pages it, or has silenced it.
+  const origins = all.filter(({ problem }) => problem.lasting && !problem.planned && !problem.echo)
+  for (const { problem, list } of all) {
+    if (problem.planned || named.some((each) => each.problem === problem)) continue
+    const isLeftToOrigin = problem.echo && origins.some((each) => each.problem.subject === problem.subject)
+    const lasting = problem.lasting && !isExplained && !isLeftToOrigin
+    add({ ...problem, kind: "site-degraded", subject: list.site, lasting }, list)
+  }
   return open
 }
 

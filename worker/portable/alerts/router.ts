@@ -6,6 +6,7 @@
 
 import { earliest, type WallTime } from "../../../protocol/units.ts"
 import {
+  atUnsilencedSuccessor,
   fromUnsilencedEnd,
   handedOver,
   type Returns,
@@ -89,7 +90,8 @@ export function advance(
       return withWan(next, { cluster, event: eventOf(incident, now) })
     }, before)
   let incidents = expireIncidents(correct(state.incidents, signals), now)
-  for (const signal of signals) {
+  for (const given of signals) {
+    const signal = { ...given, event: atUnsilencedSuccessor(given.event, incidents, circumstances, now) }
     incidents = withSiteOf(signal.event, incidents, circumstances, now)
     incidents = withWan(takeSignal(incidents, signal, judgement, now), signal)
   }

@@ -22,6 +22,8 @@ export interface Target<Kind = EventKind> {
   readonly isOwn?: boolean | undefined
   /** Standby, maintenance, a change in progress, or a consequence of them. */
   readonly isPlanned?: boolean | undefined
+  /** It only repeats a problem that another site lists under the same subject. */
+  readonly isEcho?: boolean | undefined
 }
 
 type Targets<Data, Kind> = (data: Data, status: NodeStatus) => Target<Kind> | readonly Target<Kind>[]

@@ -14,6 +14,7 @@ export interface OpenProblem {
   readonly node?: string
   readonly isOwn?: true
   readonly isPlanned?: true
+  readonly isEcho?: true
   readonly text: string
   readonly fix?: string
 }
@@ -49,13 +50,14 @@ function withPlace(fix: string, node: string): string {
 
 export function bySubject({ finding, text, fix }: Problem, status: NodeStatus): readonly OpenProblem[] {
   const targets = [entryOf(finding).paging.targets(finding, status)].flat()
-  return targets.map(({ kind, subject, node, isOwn, isPlanned }) => ({
+  return targets.map(({ kind, subject, node, isOwn, isPlanned, isEcho }) => ({
     code: finding.code,
     ...(kind && { kind }),
     subject,
     ...(node && { node }),
     ...(isOwn && { isOwn }),
     ...(isPlanned && { isPlanned }),
+    ...(isEcho && { isEcho }),
     text,
     ...(fix && { fix: withPlace(fix, status.node.name) }),
   }))

@@ -26,7 +26,7 @@ import {
   reportedThere,
   serviceIn,
   serviceTarget,
-  theService,
+  theServiceThere,
 } from "./targets.ts"
 
 /** With `isJoined`, `service` names several services. */
@@ -71,14 +71,14 @@ export const serviceProblems = {
     joinedBy: "service",
     text: (outage) => `${serviceIs(outage)} down at site ${outage.site}`,
     fix: ({ site }) => remedy`At site ${site}: ${command("quorumbeat status")}`,
-    paging: noIncident(reportedThere, theService),
+    paging: noIncident(reportedThere, theServiceThere),
   }),
   "pending-at-site": entry<OfService & OfSite>({
     means: "Another site has not started a service yet.",
     severity: "warning",
     text: ({ service, site }) => `service ${service} is not running at site ${site} yet`,
     fix: () => remedy`If this lasts, run there: ${command("quorumbeat status")}`,
-    paging: noIncident(reportedThere, theService),
+    paging: noIncident(reportedThere, theServiceThere),
   }),
   unable: entry<Hindered>({
     means: "A node cannot run a service.",

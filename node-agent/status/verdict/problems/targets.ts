@@ -19,6 +19,7 @@ export const plannedHere = (_: unknown, { node }: NodeStatus): Place => ({
 export const theNode = ({ node }: OfNode): Place => ({ subject: node, node })
 export const theSite = ({ site }: OfSite): Place => ({ subject: site })
 export const theService = ({ service, node }: ServiceOnNode): Place => ({ subject: service, node })
+export const theServiceThere = ({ service }: OfService): Place => ({ subject: service, isEcho: true })
 
 /** Each end of a link rates it on its own. Links count from 1. */
 /** Both ends name a link of the ring as its events do, which come from the node with the lower id. */
