@@ -8,7 +8,15 @@ import type { WallTime } from "../../../protocol/units.ts"
 import { meansNotRunning } from "./evidence.ts"
 import { recoveryTime, withBeginning } from "./flapping.ts"
 import type { Group, RoutingContext } from "./groups.ts"
-import { type Incident, type Incidents, isMomentary, noted, type PlacedEvent, symptomOf } from "./incident.ts"
+import {
+  type Incident,
+  type Incidents,
+  isMomentary,
+  noted,
+  type PlacedEvent,
+  routedAt,
+  symptomOf,
+} from "./incident.ts"
 import { conditionOf, placeOf, symptomIn } from "./new-incident.ts"
 import { failingReceivers, isSameStep, type Target, targetsOf } from "./rules/routes.ts"
 import { bySilence } from "./suppression.ts"
@@ -181,24 +189,28 @@ export function handedOver(
 /** An acknowledgement at a pager is not known here, so any return rings, as rarely as a flapping incident. */
 function mustRingAgain({ toldAt, members }: Group, incident: Incident, now: WallTime): boolean {
   if (toldAt === undefined) return false
-  const { id, acknowledged, openedAt = toldAt, relapses = [] } = incident
+  const { id, acknowledged, relapses = [] } = incident
   if (acknowledged || members[id] === "acknowledged") return true
-  return now - Math.min(toldAt, openedAt) >= recoveryTime(relapses, 0, now)
+  return now - Math.min(toldAt, routedAt(incident) ?? toldAt) >= recoveryTime(relapses, 0, now)
 }
 
 function reopened(incident: Incident, hasReturned: boolean, now: WallTime): Incident {
   const relapses = hasReturned ? withBeginning(incident.relapses ?? [], now) : incident.relapses
   const text = `opened again: site ${incident.labels.site} has other receivers`
-  return noted({ ...incident, acknowledged: undefined, openedAt: now, relapses }, text, now)
+  return noted({ ...incident, acknowledged: undefined, handedOverAt: now, relapses }, text, now)
 }
 
 function isAmong(targets: readonly Target[], target: Target): boolean {
   return targets.some((each) => isSameStep(each, target))
 }
 
-function withoutMember(groups: Routing["groups"], group: Group, id: string): Routing["groups"] {
+/** A group that was not notified yet also gives up the incident's dedup key. */
+export function withoutMember(groups: Routing["groups"], group: Group, id: string): Routing["groups"] {
   const { [id]: _, ...members } = group.members
-  const next = new Map(groups).set(group.key, { ...group, members })
-  if (Object.keys(members).length === 0) next.delete(group.key)
+  const [first] = Object.keys(members)
+  const next = new Map(groups)
+  const isLeadFree = group.toldAt === undefined && group.lead === id
+  if (first === undefined) next.delete(group.key)
+  else next.set(group.key, { ...group, members, lead: isLeadFree ? first : group.lead })
   return next
 }

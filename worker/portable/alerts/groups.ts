@@ -17,7 +17,7 @@
 import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
 import { courseOf } from "./course.ts"
 import { type Evidence, isAboutIdleService } from "./evidence.ts"
-import { type Incident, isFiring, isMomentary, symptomOf } from "./incident.ts"
+import { type Incident, isFiring, isMomentary, routedAt, symptomOf } from "./incident.ts"
 import type { Notification, NotificationAction, NotifiedIncident } from "./notification.ts"
 import { groupLabels, type Target, timingsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
@@ -127,7 +127,7 @@ export function released(
   const isOverdue = unsent
     .flatMap((id) => incidents.get(id) ?? [])
     .filter(({ phase, severity }) => phase === "open" && severity === "critical")
-    .filter((member) => now - (member.openedAt ?? now) > 2 * releaseWaitMaxMs)
+    .filter((member) => now - (routedAt(member) ?? now) > 2 * releaseWaitMaxMs)
     .some(
       (member) =>
         ![...incidents.values()].some((cause) => holdsBack({ ...cause, phase: "open" }, member, rules)),
@@ -195,10 +195,11 @@ function firstNotification(view: View): CheckedGroup {
   return notify({ ...view, group: checked }, "trigger", { about: candidates, repeat: 0, remarks })
 }
 
-function whyNeverSent({ openedAt, endedAt }: Incident, { group, circumstances, now }: View): string {
+function whyNeverSent(incident: Incident, { group, circumstances, now }: View): string {
   if (group.escalation > 0) return "not sent: it ended before this escalation step"
   // A one-off event has no end of its own, and a recurring incident may still have its previous end.
-  const from = openedAt ?? now
+  const { endedAt } = incident
+  const from = routedAt(incident) ?? now
   const lasted = (endedAt !== undefined && endedAt >= from ? endedAt : now) - from
   return lasted > timingsOf(group.route, circumstances.rules).group_wait
     ? "not sent: it ended while it was held back"

@@ -31,6 +31,8 @@ export interface Incident {
   readonly since: WallTime
   /** When it opened; `undefined` if it never did. */
   readonly openedAt: WallTime | undefined
+  /** When it last moved to a site with other receivers (`between-sites.ts`). */
+  readonly handedOverAt?: WallTime | undefined
   /** When a `pending` incident opens, or when a `clearing` incident or a one-off event is resolved. */
   readonly dueAt: WallTime | undefined
   readonly resolvedAt: WallTime | undefined
@@ -107,6 +109,11 @@ export function symptomOf(kind: string, subject: string): string {
 
 export function isFiring({ phase }: Incident): boolean {
   return phase === "open" || phase === "clearing"
+}
+
+/** Since when its present receivers are responsible for it; `undefined` if it never opened. */
+export function routedAt({ openedAt, handedOverAt }: Incident): WallTime | undefined {
+  return handedOverAt !== undefined && handedOverAt > (openedAt ?? 0) ? handedOverAt : openedAt
 }
 
 /** Whether the incident is a one-off event, which is resolved after a fixed time. */

@@ -11,6 +11,7 @@ import {
   handedOver,
   type Returns,
   withListedSites,
+  withoutMember,
   withSiteOf,
   withTwinsMoved,
 } from "./between-sites.ts"
@@ -32,6 +33,7 @@ import {
   type KindRule,
   noted,
   type PlacedEvent,
+  routedAt,
   type Signal,
 } from "./incident.ts"
 import {
@@ -52,7 +54,7 @@ import type { Notification } from "./notification.ts"
 import { failingKind, failingReceivers, isSameStep, targetsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
 import { isPast } from "./same-outage.ts"
-import { joined, noLongerBehind, separated, withFreeLead } from "./succession.ts"
+import { joined, needsOwnKey, noLongerBehind, separated, withFreeLead } from "./succession.ts"
 
 export interface AlertState {
   readonly incidents: Incidents
@@ -135,14 +137,20 @@ function settleWithRelapses(
       ended.some(({ over, own }) => over.id in group.members && own.some((each) => isSameStep(each, group))),
   })
   const next = new Map(incidents)
-  for (const { symptom, is, over, hasRelapsed } of ended) {
+  let left = closed.state.groups
+  for (const { symptom, is, over, own, hasRelapsed } of ended) {
     const closedOne = closed.state.incidents.get(symptom) ?? over
     next.set(
       symptom,
       hasRelapsed ? relapse(closedOne, is, judgement, now) : { ...is, notes: closedOne.notes },
     )
+    if (hasRelapsed) continue
+    // A page that other incidents keep open does not ring, so the incident leaves it for a page of its own.
+    for (const group of left.values())
+      if (group.toldAt !== undefined && is.id in group.members && own.some((each) => isSameStep(each, group)))
+        left = withoutMember(left, { ...group, lookAt: now }, is.id)
   }
-  const { state, notifications } = settle({ ...closed.state, incidents: next }, between, circumstances, now)
+  const { state, notifications } = settle({ incidents: next, groups: left }, between, circumstances, now)
   return { state, notifications: [...closed.notifications, ...notifications] }
 }
 
@@ -263,7 +271,7 @@ function settle(
     const isTaken = (lead: string): boolean =>
       closing.includes(lead) ||
       [...groups.values()].some(
-        (other) => other.lead === lead && other.key !== key && isSameStep(other, group),
+        (other) => other.lead === lead && other.key !== key && needsOwnKey(group, other),
       )
     const beside = [...groups.values()].filter((other) => other.key !== key && isSameStep(other, group))
     const checked = checkGroup(withFreeLead(group, isTaken), { incidents: byId, beside }, circumstances, now)
@@ -347,7 +355,7 @@ function toEnrol(
 ): readonly Incident[] {
   const own = changed.map(([, incident]) => incident)
   if (!own.some(({ kind, phase }) => kind === failingKind && phase === "open")) return own
-  const missed = [...incidents.values()].filter(({ openedAt }) => now - (openedAt ?? 0) < missedMs)
+  const missed = [...incidents.values()].filter((each) => now - (routedAt(each) ?? 0) < missedMs)
   return [...new Set([...own, ...missed])]
 }
 

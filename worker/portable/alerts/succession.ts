@@ -8,7 +8,7 @@ import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import { type Group, newGroup } from "./groups.ts"
 import { type Incident, type Incidents, incidentId, isFiring } from "./incident.ts"
-import { type Target, timingsOf } from "./rules/routes.ts"
+import { isSameStep, type Target, timingsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
 import { isBlackout } from "./same-outage.ts"
 
@@ -97,6 +97,15 @@ export function separated(group: Group): readonly Group[] {
     { ...group, key: `${group.key} ${group.lead}`, members: Object.fromEntries(sent) },
     { ...group, lead, members: Object.fromEntries(unsent), lookAt: group.from, toldAt: undefined, repeat: 0 },
   ]
+}
+
+/**
+ * Whether `group` must not have the dedup key of `other`. Two receivers may be one account at a pager, where
+ * the resolution of `group` would also close the page about the further incidents of `other`.
+ */
+export function needsOwnKey(group: Group, other: Group): boolean {
+  if (other.receiver === group.receiver) return isSameStep(other, group)
+  return other.toldAt !== undefined && Object.keys(other.members).some((id) => !(id in group.members))
 }
 
 /**

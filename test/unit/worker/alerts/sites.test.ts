@@ -1,6 +1,7 @@
 /** Incidents that two sites report. */
 import { describe, expect, it } from "vitest"
 import { siteId, wallTime } from "../../../../protocol/units.ts"
+import { describeIncident } from "../../../../worker/alert-service/overview.ts"
 import { noEvidence } from "../../../../worker/portable/alerts/evidence.ts"
 import { acknowledged } from "../../../../worker/portable/alerts/incidents.ts"
 import { withProblems } from "../../../../worker/portable/alerts/problems.ts"
@@ -73,6 +74,74 @@ describe.each(["service-down", "service-failed", "service-lapsed", "service-bloc
     expect(pages(router)).toEqual(["north north", "south south"])
     const last = router.take(signal("service-started", "pump", { site: "south" })).wait(600)
     expect(last.map((text) => text.split(":")[0]).toSorted()).toEqual(["north resolve", "south resolve"])
+  })
+
+  it("keeps its opening time when it moves", () => {
+    const router = new Router(circumstances(routes))
+    router.take(at("north")).wait(60)
+    const { openedAt } = router.incident(kind)
+    for (const site of ["south", "north"]) router.take(at(site)).wait(60)
+    expect(pages(router)).toHaveLength(3)
+    expect(describeIncident(router.incident(kind))).toMatchObject({ opened_at_ms: openedAt })
+  })
+
+  describe("that shares its page with another service", () => {
+    const withChat = routes.replaceAll(/(receivers = .*)\]/g, '$1, "chat"]') + receiverToml("chat")
+    const both = (given = circumstances(withChat)) =>
+      new Router(given).take(at("north"), signal(kind, "valve", { site: "north" }))
+    const triggers = ({ sent }: Router, name: string) =>
+      sent.filter(({ receiver, action }) => receiver === name && action === "trigger")
+    const subjects = (router: Router, name: string) =>
+      triggers(router, name).map(({ incidents }) => incidents.map(({ subject }) => subject).join())
+
+    it("does not page a receiver of both sites again when it moves", () => {
+      const router = both()
+      router.wait(60)
+      router.take(at("south")).wait(600)
+      expect(subjects(router, "south")).toEqual(["service pump"])
+      expect(subjects(router, "chat")).toEqual(["service pump,service valve"])
+    })
+
+    it("pages that receiver again if the move ends an acknowledgement", () => {
+      const router = both()
+      router.wait(60)
+      acknowledge(router).take(at("south")).wait(600)
+      expect(subjects(router, "chat")).toEqual(["service pump,service valve", "service pump"])
+    })
+
+    it("pages the first team again when it returns", () => {
+      const router = both()
+      for (const site of ["north", "south", "north"]) router.take(at(site)).wait(400)
+      expect(subjects(router, "north")).toEqual(["service pump,service valve", "service pump"])
+    })
+
+    it("does not take the key of that page to the other site's receiver", () => {
+      const router = both()
+      router.wait(60)
+      router.take(at("south")).wait(60)
+      const [north, chat, south] = ["north", "chat", "south"].map(
+        (name) => triggers(router, name)[0]?.dedupKey,
+      )
+      expect(chat).toBe(north)
+      expect(south).toMatch(/^grid:/)
+      expect(south).not.toBe(north)
+    })
+
+    it.each([false, true])(
+      "leaves its key to no page that a silence held back (repaired: %s)",
+      (isRepaired) => {
+        const router = both(circumstances(routes, [{ ...workAtNorth, endsAt: wallTime(2_000_000) }]))
+        router.wait(30)
+        router.take(at("south")).wait(60)
+        if (isRepaired) router.take(signal("service-started", "pump", { site: "south" }))
+        router.wait(1_000)
+        expect([subjects(router, "north"), subjects(router, "south")]).toEqual([
+          ["service valve"],
+          ["service pump"],
+        ])
+        expect(triggers(router, "north")[0]?.dedupKey).not.toBe(triggers(router, "south")[0]?.dedupKey)
+      },
+    )
   })
 
   it("pages the first team again if it returns after the second team's acknowledgement", () => {
@@ -275,6 +344,52 @@ it("[A6] a resolved incident recurs with the severity that the rules give it now
   router.take(signal("node-up", "a1")).wait(600)
   router.circumstances = circumstances(route)
   expect(router.take(down()).wait(60)).toEqual(["pager trigger: node a1 is down (2 times)"])
+})
+
+describe("[A6] a failover from north to south", () => {
+  const moved = (kind: string, subject: string, node?: string) => {
+    const severity = kind === "takeover" ? "info" : "warning"
+    const { event, cluster } = signal(kind, subject, { site: "north", severity, ...(node && { node }) })
+    return { cluster, event: { ...event, movedTo: "south" } }
+  }
+  const ownerLost = (severity: "info" | "critical" = "critical") =>
+    signal("node-down", "a1", { site: "north", node: "a1", severity })
+  const silenced = (): Router => new Router(circumstances(routes, [workAtNorth]))
+  const page = "south trigger: service pump moved to another node"
+
+  it("pages the south team if north is silenced, although the lost owner would explain it", () => {
+    const router = silenced().take(ownerLost())
+    expect(router.take(moved("takeover", "pump", "a1")).wait(60)).toEqual([page])
+  })
+
+  it("does so after a failover within north too", () => {
+    const router = new Router(circumstances(pager, [workAtNorth]))
+    router.take(signal("takeover", "pump", { site: "north", node: "a2", severity: "info" })).wait(60)
+    expect(router.take(ownerLost(), moved("takeover", "pump", "a1")).wait(60)).toEqual([
+      page.replace("south", "pager"),
+    ])
+  })
+
+  it("gives one page if the ticket's move has one", () => {
+    const router = silenced().take(ownerLost(), moved("mandate-moved", "main"))
+    expect(router.take(moved("takeover", "pump", "a1")).wait(60)).toEqual([
+      "south trigger: ticket main moved to another site",
+    ])
+  })
+
+  it("pages nobody after a planned shutdown", () => {
+    expect(
+      silenced()
+        .take(ownerLost("info"), moved("takeover", "pump", "a1"))
+        .wait(60),
+    ).toEqual([])
+  })
+
+  it("stays silent if the silence names its kind", () => {
+    const match = [...workAtNorth.match, { label: "kind", operator: "=", value: "mandate-moved" } as const]
+    const router = new Router(circumstances(routes, [{ ...workAtNorth, match }]))
+    expect(router.take(moved("mandate-moved", "main")).wait(60)).toEqual([])
+  })
 })
 
 describe("[A10] a partition", () => {

@@ -3,7 +3,7 @@
 import type { EventKind } from "../../../../protocol/events/catalogue.ts"
 import { receiverIn } from "../../../../protocol/released-texts.ts"
 import { type WallTime, wallTime } from "../../../../protocol/units.ts"
-import type { Incident } from "../incident.ts"
+import { type Incident, routedAt } from "../incident.ts"
 import { type Label, matchesAll } from "./matchers.ts"
 import { type AlertRules, defaultTimings } from "./rules.ts"
 
@@ -111,7 +111,7 @@ function targetsOfRoute(
   return [
     ...receivers.map((receiver) => ({ receiver, route: index, escalation: 0, from })),
     ...steps.flatMap(({ after, receivers: named }, step) => {
-      const at = wallTime(Math.max(incident.openedAt ?? now, incident.plannedUntil ?? 0) + after)
+      const at = wallTime(Math.max(routedAt(incident) ?? now, incident.plannedUntil ?? 0) + after)
       return named.map((receiver) => ({ receiver, route: index, escalation: step + 1, from: at }))
     }),
   ]
