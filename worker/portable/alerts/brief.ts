@@ -80,6 +80,19 @@ export function afterPages(incidents: Incidents, notifications: readonly Notific
   return ordinary.length === 0 ? incidents : new Map([...incidents, ...ordinary])
 }
 
+/** So is one whose return has lasted, if an operator has acknowledged it during that return. */
+export function withAcknowledgedReturns(incidents: Incidents, now: WallTime): Incidents {
+  let next = incidents
+  for (const [symptom, incident] of incidents) {
+    const { acknowledged, beginnings, since, endedAt = since } = incident
+    const returnedAt = beginnings.at(-1) ?? since
+    const isKnown = acknowledged !== undefined && acknowledged.at > returnedAt && returnedAt >= endedAt
+    if (isKnown && (lastsAt(incident) ?? Infinity) <= now)
+      next = new Map(next).set(symptom, { ...incident, isBrief: undefined })
+  }
+  return next
+}
+
 /** When the return of a brief incident has lasted long enough to page again. */
 export function lastsAt({ isBrief, phase, beginnings, since, plannedUntil }: Incident): WallTime | undefined {
   if (!isBrief || phase !== "open") return undefined

@@ -15,7 +15,13 @@ import {
   withSiteOf,
   withTwinsMoved,
 } from "./between-sites.ts"
-import { afterPages, nextLasting, withBriefOutages, withEarlierPages } from "./brief.ts"
+import {
+  afterPages,
+  nextLasting,
+  withAcknowledgedReturns,
+  withBriefOutages,
+  withEarlierPages,
+} from "./brief.ts"
 import { type Evidence, noEvidence } from "./evidence.ts"
 import {
   checkGroup,
@@ -101,7 +107,7 @@ export function advance(
     incidents = withWan(takeSignal(incidents, { event, cluster }, judgement, now), { event, cluster })
   incidents = withListings(withListedSites(correct(incidents), circumstances, now), judgement)
   incidents = withBriefOutages(incidents, [...state.groups.values()], judgement.rules, now)
-  incidents = withTwinsMoved(state.incidents, incidents, circumstances, now)
+  incidents = withTwinsMoved(state.incidents, withAcknowledgedReturns(incidents, now), circumstances, now)
   const moved = handedOver(state, incidents, circumstances, now)
   return settleWithRelapses({ ...state, groups: moved.groups }, moved, { circumstances, judgement }, now)
 }

@@ -4,7 +4,7 @@ import type { ProblemReport, ReportedProblem } from "../../../../protocol/witnes
 import { explain } from "../../../../worker/alert-service/overview.ts"
 import { noEvidence } from "../../../../worker/portable/alerts/evidence.ts"
 import { isFlapping } from "../../../../worker/portable/alerts/flapping.ts"
-import { resolvedBy } from "../../../../worker/portable/alerts/incidents.ts"
+import { acknowledged, resolvedBy } from "../../../../worker/portable/alerts/incidents.ts"
 import { withProblems } from "../../../../worker/portable/alerts/problems.ts"
 import { isContradicted, withIncident } from "../../../../worker/portable/alerts/router.ts"
 import { sentenceOf } from "../../../../worker/portable/alerts/sentences.ts"
@@ -274,6 +274,31 @@ describe("[A24] an outage that is over before its page", () => {
       "trigger service-failed",
     ])
     expect(router.sent[2]?.incidents[0].isClearing).toBeUndefined()
+  })
+
+  function acknowledge(router: Router): Router {
+    const { state, now } = router
+    const { id } = router.incident("service-failed")
+    return router.apply(
+      withIncident(state, (each) => acknowledged(each, "ann", now), id, router.circumstances, now),
+    )
+  }
+
+  it("keeps an acknowledgement that was given during the return that lasts", () => {
+    const router = new Router()
+    crash(router)
+    router.take(web("service-failed")).wait(10)
+    acknowledge(router).wait(600)
+    router.take(web("service-down")).wait(20_000)
+    expect(sent(router)).toEqual(["trigger service-failed", "acknowledge service-failed"])
+    expect(router.incident("service-failed").acknowledged?.by).toBe("ann")
+  })
+
+  it("pages a lasting return if it was acknowledged while it was over", () => {
+    const router = new Router()
+    crash(router)
+    acknowledge(router).take(web("service-failed")).wait(600)
+    expect(sent(router).slice(-2)).toEqual(["resolve service-failed", "trigger service-failed"])
   })
 
   it.each([
