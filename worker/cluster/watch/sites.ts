@@ -359,6 +359,7 @@ function siteSilent(
       `nothing was heard from ${silent} for ${Math.round((now - heardAt) / 1_000)} s. ` +
       "To the witness, a power failure and a lost uplink look the same.",
     site,
+    ...(names.length === 1 && { onlyNode: names[0] }),
   })
 }
 

@@ -79,6 +79,8 @@ export interface PlacedEvent extends ReportedEvent {
   /** The second site or node, if the event is about two. */
   readonly peer?: string | undefined
   readonly node?: string | undefined
+  /** For a silent site with one node: its name. It is no label, so rules for that node do not match. */
+  readonly onlyNode?: string | undefined
   /** For a service or ticket that has left `site`: its new site. */
   readonly movedTo?: string | undefined
   /** When the condition began, if the witness waited before it raised the event. */

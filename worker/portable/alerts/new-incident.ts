@@ -76,7 +76,9 @@ export function subjectOf({ noun }: CatalogueEntry, { event }: Signal): string {
 
 /** A subject with two sites is a key, and does not read as part of a sentence. */
 function titleOf(entry: CatalogueEntry, signal: Signal): string {
-  const { kind, subject, site, peer } = signal.event
+  const { kind, subject, site, peer, onlyNode } = signal.event
+  if (kind === "site-silent" && onlyNode !== undefined)
+    return `site ${subject} is silent: its only node, ${onlyNode}, does not reach the witness`
   if (kind === "wan-cut") return `sites ${site} and ${peer} reach the witness but not each other`
   if (kind === "site-unreachable" && site !== undefined && peer !== undefined)
     return `site ${subject} ${entry.title} from ${site}`

@@ -15,6 +15,7 @@ import {
   type WitnessConfiguration,
 } from "../../../../../worker/portable/arbiter/configuration.ts"
 import { configOf } from "../../../../support/layouts.ts"
+import { Router } from "../../alerts/alert-builder.ts"
 
 function registered(): WitnessConfiguration {
   const parsed = parseConfiguration(JSON.stringify(registrationOf(configOf("2x2"))))
@@ -59,6 +60,23 @@ test("[A2] a site that another site hears does not have to post", () => {
 test("[A2] a site that no other site hears is silent when three heartbeats are missing", () => {
   expect(kinds(silentAfter(60, []))).toEqual([])
   expect(kinds(silentAfter(90, []))).toEqual(["site-silent south"])
+})
+
+test("[A2] the page about a silent site names its node if it has only one, under the same key", () => {
+  const { watch } = noteSummary(emptyWatch, configuration, summary("south", 3), wallTime(0))
+  const [pair, single] = [configuration.nodes, configuration.nodes.slice(0, 3)].map((nodes) => {
+    const { events } = checkSilence(watch, { ...configuration, nodes }, wallTime(90_000))
+    const router = new Router().take(...events.map((event) => ({ event, cluster: "grid" })))
+    router.wait(60)
+    return router.sent[0]
+  })
+  expect(pair?.incidents[0].title).toBe("site south is silent: none of its nodes reaches the witness")
+  expect(single?.incidents[0].title).toBe(
+    "site south is silent: its only node, n3, does not reach the witness",
+  )
+  // Routes and silences for that node must not begin to match.
+  expect(single?.incidents[0].node).toBeUndefined()
+  expect(single?.dedupKey).toBe(pair?.dedupKey)
 })
 
 test("[A2] a silent site that another site hears again is back, even without a post", () => {
