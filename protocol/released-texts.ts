@@ -91,3 +91,8 @@ export function remedyIn(fix: string): Remedy {
 export function withFileName(message: string, path: string): string {
   return message.replace(/^([^:\n]+:) (?=\d+:\d+: )/, "$1\n").replace(/^(?=\d+:\d+: )/gm, () => `${path}:`)
 }
+
+/** The witness's refusal of a silence, without the words that only a client of its API understands. */
+export function withoutApiTerms(message: string): string {
+  return message.replace(/^the body does not have the expected form: (?:(?:ends_at_ms|match\.\d+): )?/, "")
+}

@@ -267,9 +267,10 @@ export class AlertService {
     if (endsAt <= now)
       return refused(
         "body-malformed",
-        "the silence would already be over; choose a later start or a longer duration (ends_at_ms)",
+        "ends_at_ms: the silence would already be over; choose a later start or a longer duration",
       )
-    if (endsAt <= startsAt) return refused("body-malformed", "ends_at_ms: not after starts_at_ms")
+    if (endsAt <= startsAt)
+      return refused("body-malformed", "ends_at_ms: the silence must end after its start")
     if (this.incidents.storedSilences().length >= silencesMax)
       return refused("limit-reached", `${silencesMax} silences`)
     const id = crypto.randomUUID().slice(0, 8)

@@ -2,8 +2,8 @@
  * `quorumbeat alerts`: incidents, silences, rules, receivers and deliveries of the cluster at the witness.
  */
 import { printableJson, withOneLineTexts } from "../../../protocol/printable.ts"
-import { withFileName } from "../../../protocol/released-texts.ts"
-import type { Result } from "../../../protocol/result.ts"
+import { withFileName, withoutApiTerms } from "../../../protocol/released-texts.ts"
+import { err, type Result } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { exitStatus, failure, usageFailure } from "../../host/output.ts"
 import { type ApiCall, callWitness, type WitnessApi } from "../../host/witness/api.ts"
@@ -80,7 +80,10 @@ export const alerts = command("alerts", {
       examples: [
         `alerts silence 'site="north"' --for 2h --reason "new switch" --credential-file operator.credential`,
       ],
-      ask: (api, matchers, values) => call(api, "POST", "silences", silenceOf(matchers, values)),
+      async ask(api, matchers, values) {
+        const answer = await call(api, "POST", "silences", silenceOf(matchers, values))
+        return answer.kind === "error" ? err(withoutApiTerms(answer.error)) : answer
+      },
       text: screen.silence,
     }),
     silences: request({

@@ -6,6 +6,7 @@ import { join } from "node:path"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { alerts } from "../../../node-agent/cli/alerts/alerts.ts"
 import { CommandFailure } from "../../../node-agent/host/output.ts"
+import { errorAnswer } from "../../../worker/common/errors.ts"
 import { temporaryDirectory } from "../control/fixtures.ts"
 
 async function witness(answer: object) {
@@ -191,4 +192,14 @@ it("lists a reopened incident with the time when it last opened", async () => {
   const { run, printed } = await witness({ incidents: [{ ...incident, since_ms: 0, opened_at_ms: 600_000 }] })
   await run("list")
   expect(printed.join("")).toContain("1970-01-01T00:10:00Z")
+})
+
+it.each([
+  ["ends_at_ms: the silence would already be over", "the silence would already be over"],
+  ["match.0: there is no label host", "there is no label host"],
+  ["reason: a reason is required", "reason: a reason is required"],
+])("the refusal of a silence is shown without the API's terms: %s", async (detail, shown) => {
+  const { run } = await witness({ error: errorAnswer("body-malformed", detail) })
+  const failure = await run("silence", 'node="a1"', "--for", "2h", "--reason", "x", "--from", "2020-01-01")
+  expect(failure).toMatchObject({ status: 1, message: shown })
 })

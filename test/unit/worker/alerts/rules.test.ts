@@ -125,6 +125,14 @@ describe("rules that do not do what was meant are accepted with a warning", () =
     ['site="nroth"', 'did you mean site="north"?'],
     ['node="A1"', 'did you mean node="a1"?'],
     ['subject="a1"', 'for example subject="node a2"'],
+    ['subject=~"web.*"', "never matches, because a subject starts with its type"],
+    ['subject="node a9"', 'never matches, because there is no node "a9"'],
+    ['subject="site nroth"', 'never matches, because there is no site "nroth"'],
+    ['kind=~"link-*"', "never matches, because no kind fits"],
+    ['site=~"east.*"', "never matches, because no site fits"],
+    ['node!~".*"', "never matches, because no node fits"],
+    ['kind=""', "never matches, because every incident has a kind"],
+    ['subject=""', "never matches, because every incident has a subject"],
   ])("%s", (matcher, expected) => {
     const [warning, ...more] = warnings(route(matcher))
     expect(more).toEqual([])
@@ -136,6 +144,38 @@ describe("rules that do not do what was meant are accepted with a warning", () =
     expect(warnings(route('site="north"', 'site="south"')).join()).toContain(
       'match[1]: contradicts site="north"',
     )
+  })
+
+  it.each([
+    ['site="north"', 'site!="north"'],
+    ['site=~"north|south"', 'site=""'],
+    ['kind=~"link-.*"', 'kind="node-down"'],
+    ['subject!="service web"', 'subject="service web"'],
+    ['subject="service web"', 'subject=~"node .*"'],
+    ['kind="node-down"', 'subject="service web"'],
+    ['kind=~"service-(down|failed)"', 'node="a1"'],
+  ])("%s and %s exclude each other", (first, second) => {
+    expect(warnings(route(first, second))).toEqual([
+      expect.stringContaining(`match[1]: contradicts ${first}`),
+    ])
+  })
+
+  it.each([
+    [['kind="takeover"', 'node="a1"', 'subject="service web"']],
+    [['kind="site-unreachable"', 'subject="site north from south"']],
+    [['kind!="node-down"', 'node="a1"', 'subject="node a1"']],
+    [['kind="service-down"', 'node=""', 'peer!~".+"']],
+    [['site!="north"', 'site!="south"']],
+    [['subject=~"services? web.*"', 'subject=~"serv.*"', 'subject=~"web.*|service .*"', 'subject=~".*web"']],
+  ])("%j can hold together", (matchers) => {
+    expect(warnings(route(...matchers))).toEqual([])
+  })
+
+  it("only the first of very many expressions are tried on all kinds", () => {
+    const long = (index: number): string => route(`kind=~"${"x?".repeat(90)}.*|${index}"`)
+    const many = Array.from({ length: 20 }, (_, index) => long(index)).join("")
+    expect(warnings(route('kind=~"link-*"') + many)).toHaveLength(1)
+    expect(warnings(many + route(`kind=~"${"x?".repeat(90)}"`))).toEqual([])
   })
 
   it("a route that notifies nobody", () => {

@@ -7,7 +7,7 @@ import { type ConfigPath, nearest } from "../../../../protocol/configuration/err
 import { type CatalogueEntry, catalogue, knownEntry } from "../../../../protocol/events/catalogue.ts"
 import type { Receiver } from "../receivers/receiver.ts"
 import type { TargetPolicy } from "../target.ts"
-import { formatMatcher, type Label, type Matcher } from "./matchers.ts"
+import { formatMatcher, type Label, type Matcher, matchesValue } from "./matchers.ts"
 import type { AlertRules } from "./rules.ts"
 
 export interface Advice {
@@ -39,8 +39,9 @@ export function adviceOn(
   receivers: readonly Receiver[],
   { policy, names }: { readonly policy: TargetPolicy; readonly names: KnownNames | undefined },
 ): readonly Advice[] {
+  const budget = { characters: expressionsMax }
   const about = (path: ConfigPath, matchers: readonly Matcher[]): readonly Finding[] =>
-    findingsIn(matchers, names).map((finding) => ({ ...finding, path: [...path, ...finding.path] }))
+    findingsIn(matchers, names, budget).map((finding) => ({ ...finding, path: [...path, ...finding.path] }))
   return shown([
     ...(receivers.length === 0 ? [finding([], "there is no receiver, so nobody is notified")] : []),
     ...receivers.flatMap((receiver, index) =>
@@ -81,7 +82,7 @@ export function adviceOnMatchers(
   matchers: readonly Matcher[],
   names: KnownNames | undefined,
 ): readonly Advice[] {
-  return shown(findingsIn(matchers, names))
+  return shown(findingsIn(matchers, names, { characters: expressionsMax }))
 }
 
 function shown(findings: readonly Finding[]): readonly Advice[] {
@@ -95,37 +96,107 @@ function finding(path: ConfigPath, message: string): Finding {
 const emptyTime =
   'the time range starts and ends at the same minute, so it never applies; for a whole day set from = "00:00" and to = "24:00"'
 
-function findingsIn(matchers: readonly Matcher[], names: KnownNames | undefined): readonly Finding[] {
+/** A matcher is tried on all values of its label. These many characters of expressions fit into a request. */
+const expressionsMax = 1_000
+
+/** What is left of `expressionsMax` in one check. */
+interface Budget {
+  characters: number
+}
+
+function findingsIn(
+  matchers: readonly Matcher[],
+  names: KnownNames | undefined,
+  budget: Budget,
+): readonly Finding[] {
+  const tried: Tried[] = []
   return matchers.flatMap((matcher, index) => {
-    const known = valuesOf(matcher.label, names)
-    const wrong = literalsOf(matcher).flatMap((value) => adviceOnValue(matcher, value, known))
-    const other = matchers.slice(0, index).find(({ label, operator, value }) => {
-      return label === matcher.label && operator === "=" && value !== matcher.value
-    })
-    const isContradiction = matcher.operator === "=" && other !== undefined
-    const clash = isContradiction ? [() => `contradicts ${formatMatcher(other)}`] : []
-    return [...wrong, ...clash].map((text) => ({ path: [index], text }))
+    const at = (text: () => string): Finding => ({ path: [index], text })
+    const wrong = literalsOf(matcher).flatMap((value) => adviceOnValue(matcher, value, names))
+    if (wrong.length > 0) return wrong.map(at)
+    if (matcher.label === "subject" && matcher.operator === "=~" && !mayStartWithNoun(matcher.value))
+      return [at(() => `never matches, because ${subjectForm}`)]
+    if (matcher.operator.endsWith("~")) {
+      budget.characters -= matcher.value.length + 1
+      if (budget.characters < 0) return []
+    }
+    const known = possibleValues(matcher.label, names)
+    const values = known ?? matchers.flatMap((each) => (each.label === matcher.label && valueIn(each)) || [])
+    const own = { matcher, fitting: values.filter((value) => matchesValue(matcher, value)) }
+    if (known !== undefined && own.fitting.length === 0)
+      return [at(() => `never matches, because no ${matcher.label} fits it`)]
+    const others = contradictedBy(own, tried)
+    if (others.length > 0) return [at(() => `contradicts ${others.map(formatMatcher).join(" and ")}`)]
+    tried.push(own)
+    return []
   })
 }
 
-/**
- * The literal values in a matcher. Regular expressions are checked only if they are lists of words, because
- * testing every known value against an expression could take very long.
- */
+/** A matcher with the values that satisfy it. If its label's are not known, those of `=` matchers are tried. */
+interface Tried {
+  readonly matcher: Matcher
+  readonly fitting: readonly string[]
+}
+
+/** The earlier matchers with which no incident satisfies `own`. */
+function contradictedBy(own: Tried, earlier: readonly Tried[]): readonly Matcher[] {
+  const same = earlier.filter(({ matcher }) => matcher.label === own.matcher.label)
+  const all = [...same, own]
+  const isLeft = own.fitting.some((value) => same.every(({ fitting }) => fitting.includes(value)))
+  if (!isLeft && all.some(({ fitting }) => fitting.length > 0)) return same.map(({ matcher }) => matcher)
+  const other = earlier.find((each) => excludes(each, own.matcher) || excludes(own, each.matcher))
+  return other === undefined ? [] : [other.matcher]
+}
+
+/** Whether none of the kinds that the first matcher allows can have the subject or node of the second. */
+function excludes({ matcher, fitting }: Tried, { label, operator, value }: Matcher): boolean {
+  if (matcher.label !== "kind" || operator !== "=" || value === "") return false
+  const nounOf = (kind: string): string => knownEntry(kind)?.noun ?? ""
+  if (label === "subject") return !fitting.some((kind) => value.startsWith(`${nounOf(kind)} `))
+  const hasNode = (kind: string): boolean =>
+    kind === "takeover" || ["node", "link", "check"].includes(nounOf(kind))
+  return label === "node" && !fitting.some(hasNode)
+}
+
+function valueIn({ operator, value }: Matcher): readonly string[] {
+  return operator === "=" ? [value] : []
+}
+
+/** Judges only the plain letters with which an expression without alternatives begins. */
+function mayStartWithNoun(expression: string): boolean {
+  const [, start = ""] = /^\^?([\w -]*)(?![?*{])/.exec(expression) ?? []
+  return (
+    expression.includes("|") || nouns.some((noun) => `${noun} `.startsWith(start.slice(0, noun.length + 1)))
+  )
+}
+
+/** The literal values in a matcher, or the words of a regular expression that is only a list of words. */
 function literalsOf({ operator, value }: Matcher): readonly string[] {
   if (operator === "=" || operator === "!=") return [value]
   return /^[\w -]+(\|[\w -]+)*$/.test(value) ? value.split("|").slice(0, literalsMax) : []
 }
 
+const subjectForm = 'a subject starts with its type, for example subject="node a2"'
+const optionalLabels: readonly Label[] = ["site", "peer", "node"]
+
 function adviceOnValue(
   { label, operator }: Matcher,
   value: string,
-  known: readonly string[] | undefined,
+  names: KnownNames | undefined,
 ): readonly (() => string)[] {
   const effect = operator === "=" || operator === "=~" ? "never matches" : "always matches"
-  if (label === "subject" && value !== "" && !nouns.some((noun) => value.startsWith(`${noun} `)))
-    return [() => `${effect}, because a subject starts with its type, for example subject="node a2"`]
-  if (known === undefined || value === "" || known.includes(value)) return []
+  if (value === "")
+    return optionalLabels.includes(label) ? [] : [() => `${effect}, because every incident has a ${label}`]
+  if (label === "subject") {
+    if (!nouns.some((noun) => value.startsWith(`${noun} `)))
+      return [() => `${effect}, because ${subjectForm}`]
+    const [noun, name = ""] = value.split(" ")
+    if (noun !== "node" && noun !== "site") return []
+    const isUnknown = valuesOf(noun, names)?.includes(name) === false
+    return isUnknown ? [() => `${effect}, because there is no ${noun} ${JSON.stringify(name)}`] : []
+  }
+  const known = valuesOf(label, names)
+  if (known === undefined || known.includes(value)) return []
   if (label === "kind" && knownEntry(value) !== undefined)
     return [() => `${effect}, because ${withoutIncident(value)}`]
   return [
@@ -146,7 +217,12 @@ function hintFor(label: Label, value: string, known: readonly string[]): string 
 const severities = ["critical", "warning", "info"]
 const incidentKinds = Object.keys(catalogue).filter((kind) => isIncident(knownEntry(kind)))
 
-/** All values that a label can have; `undefined` if they are not known. */
+function possibleValues(label: Label, names: KnownNames | undefined): readonly string[] | undefined {
+  const known = valuesOf(label, names)
+  return known && optionalLabels.includes(label) ? [...known, ""] : known
+}
+
+/** All names that a label can have; `undefined` if they are not known. */
 function valuesOf(label: Label, names: KnownNames | undefined): readonly string[] | undefined {
   switch (label) {
     case "severity":

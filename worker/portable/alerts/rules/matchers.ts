@@ -47,8 +47,11 @@ function refusePattern(value: string): string | undefined {
   return attempt(() => new RegExp(value, "u")) && `not a regular expression: ${value}`
 }
 
-export function matches({ label, operator, value }: Matcher, of: Labels): boolean {
-  const found = of[label]
+export function matches(matcher: Matcher, of: Labels): boolean {
+  return matchesValue(matcher, of[matcher.label])
+}
+
+export function matchesValue({ operator, value }: Matcher, found: string): boolean {
   switch (operator) {
     case "=":
       return found === value
