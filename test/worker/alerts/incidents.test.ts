@@ -360,7 +360,7 @@ it("rules and silences that never match are stored with a warning", async () => 
   expect(await cluster.ask("POST", "/alerts/silences", silence)).toMatchObject({
     warnings: [expect.stringContaining('did you mean severity="critical"?')],
   })
-  expect(await cluster.ask("POST", "/alerts/silences", { ...silence, ends_at_ms: 1 })).toMatchObject({
+  expect(await cluster.ask("POST", "/alerts/silences", { ...silence, ends_at_ms: 1 }, 400)).toMatchObject({
     error: { message: expect.stringMatching(/ends_at_ms: the silence would already be over; .* duration$/) },
   })
 })

@@ -184,8 +184,8 @@ describe("rules that do not do what was meant are accepted with a warning", () =
   })
 
   it("conditions that can hold have no warning", () => {
-    const fine = ['severity=~"critical|warning"', 'kind=~"link-.*"', 'site=""', 'subject="service pump"']
-    expect(warnings(route(...fine))).toEqual([])
+    const fine = ['severity=~"critical|warning"', 'kind=~"link-.*"', 'site=""']
+    expect(warnings(route(...fine) + route('subject="service pump"'))).toEqual([])
     expect(warnings("[[inhibit]]\nsource = ['kind=\"fence-failed\"']\ntarget = ['node=\"a2\"']\n")).toEqual(
       [],
     )

@@ -121,18 +121,19 @@ function findingsIn(
       if (budget.characters < 0) return []
     }
     const known = possibleValues(matcher.label, names)
-    const values = known ?? matchers.flatMap((each) => (each.label === matcher.label && valueIn(each)) || [])
+    const values = known ?? matchers.filter(isValueOf(matcher.label)).map(({ value }) => value)
     const own = { matcher, fitting: values.filter((value) => matchesValue(matcher, value)) }
     if (known !== undefined && own.fitting.length === 0)
       return [at(() => `never matches, because no ${matcher.label} fits it`)]
-    const others = contradictedBy(own, tried)
+    const isBounded = known !== undefined || matchers.slice(0, index + 1).some(isValueOf(matcher.label))
+    const others = isBounded ? contradictedBy(own, tried) : []
     if (others.length > 0) return [at(() => `contradicts ${others.map(formatMatcher).join(" and ")}`)]
     tried.push(own)
     return []
   })
 }
 
-/** A matcher with the values that satisfy it. If its label's are not known, those of `=` matchers are tried. */
+/** A matcher with the values that satisfy it. For an open set, only the values of `=` are tried. */
 interface Tried {
   readonly matcher: Matcher
   readonly fitting: readonly string[]
@@ -141,9 +142,8 @@ interface Tried {
 /** The earlier matchers with which no incident satisfies `own`. */
 function contradictedBy(own: Tried, earlier: readonly Tried[]): readonly Matcher[] {
   const same = earlier.filter(({ matcher }) => matcher.label === own.matcher.label)
-  const all = [...same, own]
   const isLeft = own.fitting.some((value) => same.every(({ fitting }) => fitting.includes(value)))
-  if (!isLeft && all.some(({ fitting }) => fitting.length > 0)) return same.map(({ matcher }) => matcher)
+  if (!isLeft) return same.map(({ matcher }) => matcher)
   const other = earlier.find((each) => excludes(each, own.matcher) || excludes(own, each.matcher))
   return other === undefined ? [] : [other.matcher]
 }
@@ -158,8 +158,8 @@ function excludes({ matcher, fitting }: Tried, { label, operator, value }: Match
   return label === "node" && !fitting.some(hasNode)
 }
 
-function valueIn({ operator, value }: Matcher): readonly string[] {
-  return operator === "=" ? [value] : []
+function isValueOf(label: Label): (matcher: Matcher) => boolean {
+  return (matcher) => matcher.label === label && matcher.operator === "="
 }
 
 /** Judges only the plain letters with which an expression without alternatives begins. */
