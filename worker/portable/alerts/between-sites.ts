@@ -123,7 +123,7 @@ function isSiteSilenced(event: PlacedEvent, { cluster, silences }: RoutingContex
 /** A service usually runs at its new site within this time of the last sign of trouble at the old one. */
 const failoverMs = 120_000
 
-/** Whether a fault preceded the takeover, and its site released the ticket, which raises no `mandate-moved`. */
+/** Whether a fault preceded the takeover, and no `mandate-moved` reports it. A release raises none. */
 function isUnreportedFailover(event: PlacedEvent, incidents: Incidents, now: WallTime): boolean {
   const isRecent = (at: WallTime | undefined): boolean => at !== undefined && now - at < failoverMs
   const isCause = (incident: Incident): boolean =>
@@ -131,7 +131,7 @@ function isUnreportedFailover(event: PlacedEvent, incidents: Incidents, now: Wal
     (incident.subject === `service ${event.subject}` || incident.labels.node === event.node) &&
     (incident.severity === "critical" || incident.isOutage === true) &&
     incident.plannedUntil === undefined &&
-    (isActive(incident) || isRecent(incident.endedAt))
+    (isRecent(incident.endedAt) || isActive(incident))
   const isReport = ({ kind, labels, eventAt }: Incident): boolean =>
     kind === "mandate-moved" && labels.site === event.movedTo && isRecent(eventAt)
   const all = [...incidents.values()]
@@ -165,9 +165,10 @@ export function handedOver(
   }
   for (const [symptom, is] of after) {
     const was = before.incidents.get(symptom) ?? is
-    if (was.labels.site === is.labels.site || is.phase !== "open" || isMomentary(is)) continue
+    if (was.labels.site === is.labels.site || is.phase !== "open") continue
     const targets = route(is)
-    const added = targets.filter((target) => !isAmong(route(was), target))
+    // A one-off event is not opened again, and only leaves what its old site has not sent.
+    const added = isMomentary(is) ? [] : targets.filter((target) => !isAmong(route(was), target))
     const own = [...groups.values()].filter(({ members }) => is.id in members)
     // The end of an acknowledgement also concerns the receivers and escalation steps that both sites share.
     const concerned = is.acknowledged && added.length > 0 ? targets : added

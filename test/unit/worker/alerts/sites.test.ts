@@ -350,7 +350,7 @@ describe("[A6] a failover from north to south", () => {
   const moved = (kind: string, subject: string, node?: string) => {
     const severity = kind === "takeover" ? "info" : "warning"
     const { event, cluster } = signal(kind, subject, { site: "north", severity, ...(node && { node }) })
-    return { cluster, event: { ...event, movedTo: "south" } }
+    return { cluster, event: { ...event, movedTo: "south", at: new Router().now } }
   }
   const ownerLost = (severity: "info" | "critical" = "critical") =>
     signal("node-down", "a1", { site: "north", node: "a1", severity })
@@ -368,6 +368,12 @@ describe("[A6] a failover from north to south", () => {
     expect(router.take(ownerLost(), moved("takeover", "pump", "a1")).wait(60)).toEqual([
       page.replace("south", "pager"),
     ])
+  })
+
+  it("does not wake the north team with the takeover that its silence has held back", () => {
+    const router = silenced()
+    router.take(signal("takeover", "pump", { site: "north", node: "a2", severity: "info" })).wait(60)
+    expect(router.take(ownerLost(), moved("takeover", "pump", "a1")).wait(60)).toEqual([page])
   })
 
   it("gives one page if the ticket's move has one", () => {
