@@ -5,7 +5,7 @@
 import { Duplex } from "node:stream"
 import { tryOr } from "../../protocol/result.ts"
 import type { RealtimeReport } from "../host/kernel/realtime.ts"
-import { signalOfStatus, spawnBelowShell } from "../host/programs/shell-parent.ts"
+import { signalOfStatus, spawnBelowShell } from "../host/kernel/shell-parent.ts"
 import type { ControlProcess } from "./link.ts"
 import { Urgency } from "./urgency.ts"
 

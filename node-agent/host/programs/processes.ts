@@ -55,6 +55,11 @@ export function readStat(pid: number): ProcessStat | undefined {
   return tryOr(() => parseStat(readFileSync(`/proc/${pid}/stat`, "utf8")), undefined)
 }
 
+/** For the control process: the id of the real-time process, which started its shell (SPEC H2.3). */
+export function realtimePid(): number {
+  return readStat(process.ppid)?.parent ?? process.ppid
+}
+
 /** The running processes of a group. */
 export function groupMembers(group: number): readonly ProcessStat[] {
   return runningProcesses().filter((process) => process.group === group)

@@ -11,7 +11,7 @@ import type { NodeId } from "../../../protocol/units.ts"
 import type { LogFields, LogLevel } from "../../core/step/effects.ts"
 import type { UnfitLink } from "../../core/step/events.ts"
 import { type DiskTrouble, type SpareLinkReport, spareIsStarting } from "../../status/report/host-status.ts"
-import { signalOfStatus, spawnBelowShell } from "../programs/shell-parent.ts"
+import { signalOfStatus, spawnBelowShell } from "../kernel/shell-parent.ts"
 import { encodeMessage, MessageReader, type SpareSetup } from "./messages.ts"
 
 export interface SpareLinksOptions {

@@ -9,9 +9,8 @@ import { setImmediate as yieldTurn } from "node:timers/promises"
 import { tryOr } from "../../../protocol/result.ts"
 import { millis } from "../../../protocol/units.ts"
 import { listOptional, readOptional } from "../../host/kernel/optional-files.ts"
-import { sendSignal } from "../../host/programs/processes.ts"
+import { realtimePid, sendSignal } from "../../host/programs/processes.ts"
 import { ask } from "../../host/programs/query.ts"
-import { realtimePid } from "../../host/programs/shell-parent.ts"
 
 export interface Mount {
   readonly id: string

@@ -6,7 +6,6 @@
 
 import { type ChildProcess, spawn } from "node:child_process"
 import { constants } from "node:os"
-import { readStat } from "./processes.ts"
 
 /**
  * The shell prints the id of the process, and exits with its status. Like the process, it outlasts the
@@ -24,9 +23,4 @@ export function spawnBelowShell(name: string, command: readonly string[], lock?:
 /** The signal that ended the process, which the shell reports as 128 plus its number. */
 export function signalOfStatus(status: number | null): string | undefined {
   return Object.entries(constants.signals).find(([, number]) => 128 + number === status)?.[0]
-}
-
-/** For a process that was started below a shell: the id of the real-time process. */
-export function realtimePid(): number {
-  return readStat(process.ppid)?.parent ?? process.ppid
 }
