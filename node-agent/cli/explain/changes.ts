@@ -9,7 +9,7 @@ export const changes: Readonly<Record<string, Explanation>> = {
   },
   "no-witness": {
     means:
-      "The witness has to register the change, but it does not answer or is quarantined. Nothing has changed.",
+      "The witness has to register the change, but it does not answer, is quarantined, or does not know this node. Nothing has changed.",
     advice:
       "Start the witness. If it is lost, start all nodes and run `quorumbeat witness add INVITATION --replace`.",
   },

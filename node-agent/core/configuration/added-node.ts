@@ -6,11 +6,13 @@
  * without this one, so such a hello proves that this node has gone back in time. It then withholds its vote.
  */
 
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { viewStanding } from "../../../protocol/configuration/votes.ts"
-import { after, type Instant } from "../../../protocol/units.ts"
+import { after, elapsed, type Instant, type NodeId } from "../../../protocol/units.ts"
 import { enterGather } from "../ring/membership.ts"
+import { type CommandResult, refused } from "../step/effects.ts"
 import { log } from "../step/step.ts"
-import { listenTimeOf } from "../ticket/listen-time.ts"
+import { helloWait, listenTimeOf } from "../ticket/listen-time.ts"
 import type { ChangeState, ChangeStep, ConfigurationState } from "./state.ts"
 
 /** The node for which this one withholds its vote. It still counts when silent, since it may be rebooting. */
@@ -50,4 +52,45 @@ export function listensUntil({ config, self, runningSince }: ChangeState): Insta
  */
 export function seemsReplaced({ config, witness }: ChangeState): boolean {
   return witness.isUnknownThere === true && config.witness !== undefined && config.nodes.length === 1
+}
+
+/**
+ * A node that may have been restored accepts no change. Its version could pass that of the real cluster,
+ * whose nodes would then take themselves for removed, and exit (SPEC LC34).
+ */
+export function refusalOfRestored(
+  node: ChangeState,
+  next: ClusterConfig,
+  now: Instant,
+): CommandResult | undefined {
+  const added = addedNodeOf(node)
+  if (added !== undefined)
+    return refused(
+      "no-quorum",
+      `this node's configuration is outdated: it lacks the node with id ${added.id}. See quorumbeat status`,
+    )
+  const rival = rivalOf(node, now)
+  if (rival !== undefined)
+    return refused(
+      "still-here",
+      `a node with id ${rival.id} runs with version ${rival.version}, and this node's configuration lacks it. ` +
+        "If this machine was restored from a backup, follow docs/how-to/recover/node.md. If the other node " +
+        "no longer belongs to the cluster, stop its agent first",
+    )
+  if (!seemsReplaced(node) || next.witness === undefined) return undefined
+  return refused(
+    "no-witness",
+    "the witness does not know this node, so it was probably removed from the cluster: see quorumbeat status",
+  )
+}
+
+/** An unknown node that is still calling, and has quorum or a newer configuration. */
+function rivalOf(
+  { config, links: { stranger }, peers }: ChangeState,
+  now: Instant,
+): { readonly id: NodeId; readonly version: number } | undefined {
+  if (stranger?.inUse === undefined || peers.has(stranger.id)) return undefined
+  if (elapsed(stranger.at, now) >= helloWait) return undefined
+  const { version, isQuorate } = stranger.inUse
+  return isQuorate || version > config.version ? { id: stranger.id, version } : undefined
 }

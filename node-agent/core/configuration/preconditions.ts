@@ -17,6 +17,7 @@ import type { View } from "../quorum/state.ts"
 import { piecesMax, piecesOf } from "../replicated/messages.ts"
 import type { ServiceRecord } from "../replicated/state.ts"
 import { type CommandResult, refused } from "../step/effects.ts"
+import { refusalOfRestored } from "./added-node.ts"
 import { refusalOfDestroyed } from "./destroyed.ts"
 import { refusalOfHold, takesHolds } from "./holds.ts"
 import { refusalOfLength, refusalOfLinks } from "./links.ts"
@@ -48,6 +49,8 @@ export function refusalOf(
   now: Instant,
 ): CommandResult | undefined {
   const { view, configuration, config } = node
+  const restored = refusalOfRestored(node, next, now)
+  if (restored !== undefined) return restored
   const { destroyed } = asked
   const change = configChange(config, next, node.kinds, destroyed)
   if (change.refusals.length > 0) return refused("not-live", change.refusals.join("; "))

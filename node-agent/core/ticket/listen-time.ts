@@ -5,7 +5,7 @@ import { type Millis, millis, type SiteId } from "../../../protocol/units.ts"
 import { helloSilence } from "../ring/peers.ts"
 
 /** The time until a peer regards a node as silent, the pause until its next hello, and a margin. */
-const helloWait = millis(2 * helloSilence + 1_000)
+export const helloWait = millis(2 * helloSilence + 1_000)
 
 /**
  * The only node of a site listens for hellos before it acts. It need not wait if it shares every ticket with

@@ -1,7 +1,8 @@
 /** [LC32] The first node returns with the files from before the others joined. */
 import { expect, test } from "vitest"
 import { judge, reasonsOf } from "../../../node-agent/status/verdict/verdict.ts"
-import { change, changeableWorld, cluster } from "../../support/configurations.ts"
+import { accepted, parse } from "../../support/config-builder.ts"
+import { apply, change, changeableWorld, cluster } from "../../support/configurations.ts"
 import { ledger } from "../replicas/setup.ts"
 import { answerAt } from "../world/status.ts"
 import {
@@ -93,4 +94,50 @@ test("[LC33] a reply ends the hold, and a later refusal does not begin another",
   expect(world.runUntil(() => !runsOnFirst(world), 20_000)).toBe(true)
   world.command(1, { kind: "service-start", service: ledger })
   expect(world.runUntil(() => runsOnFirst(world), 20_000)).toBe(true)
+})
+
+test.each([
+  [2_500, "this node has no quorum"],
+  [8_000, "configuration is outdated"],
+])("[LC34] a change %i ms after its start is refused: %s", (time, reason) => {
+  const world = reverted({ ...usual, grownBy: "files" })
+  const owners = world.active(ledger)
+  world.cut(1, 2)
+  world.cut(1, 3)
+  world.after(2_800, () => world.heal())
+  world.start(1)
+  world.run(time)
+  expect(apply(world, 1, cluster(1, 2, {}))).toContain(reason)
+  expect(faultOfReturn(world)).toBeUndefined()
+  expect(world.active(ledger)).toEqual(owners)
+})
+
+test("[LC34] a node that has acted accepts no change while it hears a newer node without quorum", () => {
+  const world = reverted(usual)
+  world.tolerate((rule) => rule !== "I1")
+  world.powerOff(2)
+  world.cut(2, "@witness")
+  world.start(1)
+  expect(world.runUntil(() => runsOnFirst(world), 60_000)).toBe(true)
+  world.start(2)
+  world.run(10_000)
+  expect(apply(world, 1, cluster(1, 2, {}))).toMatch(/^refused: .*id 2 runs with version 3/)
+  world.powerOff(2)
+  world.run(10_000)
+  expect(apply(world, 1, cluster(1, 2, {}))).toContain("version 2 is active")
+})
+
+test("[LC34] a node whose edited file has the highest version accepts no change beside the real cluster", () => {
+  const world = reverted({ ...usual, grownBy: "files", state: "lost" })
+  world.tolerate(() => true)
+  world.host(1).config = accepted(parse(cluster(1, 7, {})))
+  world.start(1)
+  world.run(20_000)
+  expect(apply(world, 1, cluster(1, 8, {}))).toMatch(/^refused: .*runs with version 1/)
+})
+
+test("[LC34] a node that the witness does not know accepts no change that keeps the witness", () => {
+  const world = reverted(usual)
+  expect(bootsAfterRemoval(world)).toBeUndefined()
+  expect(apply(world, 1, cluster(1, 2))).toMatch(/^refused: .*probably removed/)
 })
