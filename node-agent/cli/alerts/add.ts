@@ -102,7 +102,7 @@ export const add = action({
   },
 })
 
-async function addAtWitness(witness: WitnessAccess, value: object): Promise<Added> {
+export async function addAtWitness(witness: WitnessAccess, value: object): Promise<Added> {
   const call = { method: "POST", path: "/alerts/receivers", body: { type: "json", value } } as const
   const added = await ask(answers.added, witness, call)
   noteChange(added.change !== "unchanged")

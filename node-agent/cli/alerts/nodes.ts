@@ -7,6 +7,7 @@ import type {
   ListAnswer,
   ReceiverQuestion,
   ReceiverRequest,
+  SettingsAnswer,
   TestAnswer,
   TestAttempt,
 } from "../../control/receivers/requests.ts"
@@ -15,7 +16,7 @@ import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { expectedFailure, failure, succeeded, warn } from "../../host/output.ts"
 import type { WitnessApi } from "../../host/witness/api.ts"
 import { unwatchedNode } from "../../host/witness/receivers.ts"
-import { readAlertFile } from "../../paging/page.ts"
+import { isRelay, type Receiver, readAlertFile } from "../../paging/page.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
 import { agentOption, askAboutReceivers, fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import type { Options, Values } from "../command-line/description.ts"
@@ -106,6 +107,12 @@ export class Nodes {
 
   async list(): Promise<ListAnswer> {
     return succeeded(await askAboutReceivers<ListAnswer>(this.#directory, { kind: "receivers-list" }))
+  }
+
+  /** This node's receivers with their secrets, except mail relays, to which only nodes send. */
+  async forWitness(): Promise<Result<readonly Receiver[], string>> {
+    const answer = await askAboutReceivers<SettingsAnswer>(this.#directory, { kind: "settings" })
+    return answer.kind === "ok" ? ok(answer.value.receivers.filter((each) => !isRelay(each))) : answer
   }
 
   /** Changes this node's copy. The agents pass it on, even if the command is interrupted. */

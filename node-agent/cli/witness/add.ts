@@ -7,7 +7,6 @@ import { readEditedText } from "../../host/files/toml-file.ts"
 import { waitingFor } from "../../host/kernel/waiting/progress.ts"
 import { exitStatus, failure, print, succeeded, warn, withNextStep } from "../../host/output.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
-import { addReceiver, countReceivers } from "../../host/witness/receivers.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
 import { agentOption, askCore, fetchConfiguration } from "../agent-client.ts"
 import { action } from "../command-line/description.ts"
@@ -23,14 +22,16 @@ import { authorityOption, trustAuthority } from "./authority.ts"
 import { invitationNote, readInvitation } from "./invitation-input.ts"
 import { deletionAdvice, leaveOldWitness } from "./leave.ts"
 import { locationOption, warnOfPlace } from "./place.ts"
+import { copyReceivers } from "./receivers.ts"
 import { redeemed } from "./redemption.ts"
-import { isSameUrl, nodeFile, readSaved, saveWitness } from "./saved.ts"
+import { isSameUrl, nodeFile, readSaved, savedOnNode, saveWitness } from "./saved.ts"
 
 export const add = action({
   summary: "add the witness of an invitation to this running cluster, or replace its witness",
   changes: true,
   about: `Shows the change that adds the witness and removes the tie-breakers. With --yes, registers the cluster, saves its
 credential on this node, applies the change and makes the nodes trust the witness. Services keep running.
+A witness without alert receivers gets those that \`alerts add\` has stored on the nodes.
   With --replace, every site needs a majority without the witness, and the cluster is then deleted at the old witness.
 The old witness need not answer if the cluster has one site and all its nodes are up.`,
   words: ["INVITATION"],
@@ -72,8 +73,12 @@ The old witness need not answer if the cluster has one site and all its nodes ar
       print(
         `cluster ${active.name} already has this witness; \`quorumbeat witness login INVITATION\` saves a credential`,
       )
-      // An interrupted replacement may have left the rest undone.
-      if (!(replace && yes)) return exitStatus.done
+      // An interrupted command may have left the rest undone.
+      if (!(replace && yes)) {
+        const saved = yes ? savedOnNode(active, file) : undefined
+        if (saved !== undefined) await copyReceivers({ ...witness, credential: saved.credential }, values)
+        return exitStatus.done
+      }
       // This node's configuration may be outdated, and the next steps would make the witness vote for it.
       refuseMinorities(active, await freshStatus(runtimeDirectory))
       await register(active)
@@ -92,16 +97,11 @@ The old witness need not answer if the cluster has one site and all its nodes ar
       if (old !== undefined)
         succeeded(await registerCluster(witness, await fetchConfiguration(runtimeDirectory)))
     }
+    if ((await copyReceivers(witness, values)) && old !== undefined)
+      print("if the old witness had routes or other alert rules, run again: quorumbeat alerts apply FILE")
     await waitingFor("the nodes to trust the witness", () => trust(runtimeDirectory))
     if (active.sites.length > 1)
       print("at each other site whose status shows a quarantine, run: quorumbeat witness accept")
-    const receivers = await countReceivers(witness)
-    if (receivers.kind === "error") warn(`check that this witness has alert receivers: ${receivers.error}`)
-    else if (receivers.value === 0)
-      warn(
-        "this witness has no alert receivers, so it notifies nobody. It does not get those that you have " +
-          `added before. Run ${addReceiver}`,
-      )
     if (old !== undefined && !isSame) await leaveOldWitness(old, witness, { keys: all, configFile: file })
     return exitStatus.done
   },

@@ -15,6 +15,7 @@ import type {
   ListAnswer,
   ReceiverQuestion,
   ReceiverRequest,
+  SettingsAnswer,
   TestAnswer,
   TestAttempt,
 } from "./requests.ts"
@@ -86,6 +87,8 @@ export class NodeReceivers {
           return this.#list()
         case "receivers-test":
           return await this.#test(request.name, request.id)
+        case "settings":
+          return { receivers: this.#store.receivers } satisfies SettingsAnswer
         case "add":
           return await this.#add(request)
         case "remove":

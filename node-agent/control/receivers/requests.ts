@@ -1,5 +1,6 @@
 /** What commands and other nodes ask about a node's direct receivers (SPEC A30). */
 import * as v from "valibot"
+import type { Receiver } from "../../paging/page.ts"
 
 /** These pass through the core, so neither they nor their answers may contain a readable secret. */
 export const receiverQuestions = [
@@ -17,6 +18,8 @@ export type ReceiverQuestion = v.InferOutput<(typeof receiverQuestions)[number]>
 export const receiverRequestSchema = v.variant("kind", [
   receiverQuestions[1],
   receiverQuestions[2],
+  // The answer has secrets. Whoever can open the socket can also read them in `receivers.json`.
+  v.object({ kind: v.literal("settings") }),
   // With `isWhole`, settings that are left out are not kept.
   v.object({
     kind: v.literal("add"),
@@ -45,6 +48,11 @@ export interface ListAnswer {
   readonly written: readonly string[]
   /** It has a receiver whose last notification did not fail. */
   readonly can_page: boolean
+}
+
+export interface SettingsAnswer {
+  /** Those from `alerts add`, with their secrets. */
+  readonly receivers: readonly Receiver[]
 }
 
 export interface ChangeAnswer {

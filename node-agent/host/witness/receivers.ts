@@ -4,7 +4,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { callWitness, type WitnessAccess } from "./api.ts"
 
-const rulesSchema = v.object({ receivers: v.array(v.unknown()) })
+const rulesSchema = v.object({ receivers: v.array(v.object({ name: v.string() })) })
 /** In ms. */
 const timeout = 5_000
 
@@ -26,8 +26,14 @@ export function unwatchedNode({ nodes, witness }: ClusterConfig): Unwatched | un
 }
 
 export async function countReceivers(access: WitnessAccess): Promise<Result<number, string>> {
+  const names = await receiverNames(access)
+  return names.kind === "ok" ? ok(names.value.length) : names
+}
+
+export async function receiverNames(access: WitnessAccess): Promise<Result<readonly string[], string>> {
   const answer = await callWitness(access, { method: "GET", path: "/alerts/rules", timeout })
   if (answer.kind === "error") return answer
   const rules = v.safeParse(rulesSchema, answer.value)
-  return rules.success ? ok(rules.output.receivers.length) : err("the answer has no list of receivers")
+  if (!rules.success) return err("the answer has no list of receivers")
+  return ok(rules.output.receivers.map(({ name }) => name))
 }

@@ -20,10 +20,13 @@ afterAll(() => pager.close())
 
 /** Runs the command on a1, and returns both of its outputs. */
 function alerts(lab: Lab, words: readonly string[], status = 0): Promise<string> {
-  const { configFile, credentialFile } = lab.cluster.layout
-  const options = ["--config", configFile, "--credential-file", credentialFile]
+  return onA1(lab, ["alerts"], ["--credential-file", lab.cluster.layout.credentialFile, ...words], status)
+}
+
+function onA1(lab: Lab, name: readonly string[], words: readonly string[], status = 0): Promise<string> {
+  const config = ["--config", lab.cluster.layout.configFile]
   const agent = ["--runtime-dir", lab.agent("a1").node.runtimeDirectory]
-  const command = [process.execPath, lab.cluster.program, "alerts", ...options, ...agent, ...words]
+  const command = [process.execPath, lab.cluster.program, ...name, ...config, ...agent, ...words]
   return run(["sh", "-c", '"$@" 2>&1', "sh", ...command], [status])
 }
 
@@ -124,5 +127,37 @@ describe("[A30] without a witness", () => {
     expect((await lab.agent("a2").complaints()).join()).toMatch(/could not page receiver webhook.*401/)
     await alerts(lab, add)
     expect((await lab.agent("a2").complaints()).join()).not.toContain("could not page")
+  })
+
+  it("gives the receivers to a witness that is added later, unless that has some", async () => {
+    const { witnessUrl, credentialFile } = lab.cluster.layout
+    await alerts(lab, add)
+    // The pager speaks no SMTP, so this receiver is stored, but its test fails.
+    const server = [`smtps://${new URL(add[2] ?? "").host}`, "username=ann", "password=not-a-secret"]
+    await alerts(lab, ["add", "mail", ...server, "from=a@example.com", "to=b@example.com,c@example.com"], 1)
+    await lab.cluster.witness.start()
+    const access = ["--url", witnessUrl, "--credential-file", credentialFile]
+    const invitation = (await lab.cluster.quorumbeat("witness", "invite", ...access)).trim()
+    const addWitness = () => onA1(lab, ["witness", "add"], [invitation, "--yes"])
+    const receivers = async () => JSON.parse(await alerts(lab, ["rules"])).receivers
+
+    expect(await addWitness()).toContain("receiver webhook (webhook): copied to the witness")
+    expect(await receivers()).toMatchObject([
+      { name: "mail", to: ["b@example.com", "c@example.com"] },
+      { name: "webhook" },
+    ])
+    pager.refused.length = 0
+    expect(delivered(await alerts(lab, ["test", "webhook"]))).toBe(4)
+    expect(pager.refused).toEqual([])
+
+    const onlyAtWitness = ["--runtime-dir", join(lab.cluster.layout.directory, "none")]
+    await alerts(lab, ["remove", "mail", ...onlyAtWitness])
+    expect(await addWitness()).toContain("keeps its alert rules, which have no receiver mail")
+    expect(await receivers()).toMatchObject([{ name: "webhook" }])
+
+    // As after a command that was interrupted before it copied anything.
+    await alerts(lab, ["remove", "webhook", ...onlyAtWitness])
+    await addWitness()
+    expect(await receivers()).toHaveLength(2)
   })
 })
