@@ -183,13 +183,16 @@ function servicesTable(answer: StatusAnswer): readonly string[] {
 
 /** The instances of services with replicas. */
 export function replicasTable({ services, rights }: NodeStatus): readonly string[] {
+  // Only PostgreSQL has timelines.
+  const hasTimeline = services.some(({ replicas }) => replicas?.some((each) => each.timeline !== undefined))
+  const ifTimeline = (cell: string): readonly string[] => (hasTimeline ? [cell] : [])
   const rows = services.flatMap(({ name, replicas = [], rollback_undetected: undetected }) =>
     replicas.map(({ behind, timeline, diverged, notes = [], ...replica }) => [
       name,
       replica.node,
       ...roleAndData(replica, rights.voice.held),
       behind === undefined ? "-" : behind === 0 ? "0" : `${behind / 2 ** 20} MiB`,
-      timeline === undefined ? "-" : String(timeline),
+      ...ifTimeline(timeline === undefined ? "-" : String(timeline)),
       [
         ...new Set([
           ...notes.flatMap(({ effect, text, fix }) =>
@@ -201,7 +204,8 @@ export function replicasTable({ services, rights }: NodeStatus): readonly string
       ].join("; "),
     ]),
   )
-  return rows.length === 0 ? [] : table(["SERVICE", "NODE", "ROLE", "DATA", "BEHIND", "TIMELINE", ""], rows)
+  if (rows.length === 0) return []
+  return table(["SERVICE", "NODE", "ROLE", "DATA", "BEHIND", ...ifTimeline("TIMELINE"), ""], rows)
 }
 
 /** A node without quorum does not learn of a new primary, or of a new in-sync set. */

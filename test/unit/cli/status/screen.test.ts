@@ -115,6 +115,23 @@ test("replicas are shown with their role, lag, timeline and data that diverged",
   ])
 })
 
+test("replicas without timelines, such as those of a mirror, get no column for them", () => {
+  const { status } = answerOf()
+  const replicas = [
+    { node: "n1", role: "primary", in_sync: true },
+    { node: "n2", role: "following", in_sync: true, behind: 0 },
+  ] as const
+  const lines = linesOf(
+    answerWith({ ...status, services: status.services.map((each) => ({ ...each, replicas })) }),
+  )
+  const first = lines.findIndex((line) => line.includes("BEHIND"))
+  expect(lines.slice(first, first + 3).map((line) => line.trimEnd().split(/ {2,}/))).toEqual([
+    ["SERVICE", "NODE", "ROLE", "DATA", "BEHIND"],
+    ["ledger", "n1", "primary", "in sync", "-"],
+    ["ledger", "n2", "following", "in sync", "0"],
+  ])
+})
+
 test("a move that lasts is shown, and one that counted once is not", () => {
   const moved = (isPreferredOnce?: true) =>
     answerOf((node) => {
