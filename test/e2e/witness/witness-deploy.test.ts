@@ -46,10 +46,14 @@ it("creates a witness in a new account, with a token that is typed and not shown
 })
 
 it("a second run keeps keys and settings, also on another computer, and never downgrades silently", async () => {
-  await lab.deploy("--set JURISDICTION=eu --set POSTS_PER_SECOND=9")
+  expect(await lab.deploy("--set JURISDICTION=eu --set POSTS_PER_SECOND=9")).toMatch(
+    /JURISDICTION is now eu\s+POSTS_PER_SECOND is now 9\s/,
+  )
   const { POSTS_PER_SECOND, ...kept } = lab.values
   expect(POSTS_PER_SECOND).toBe("9")
-  expect(invitationIn(await lab.deploy("--unset POSTS_PER_SECOND")).url).toBe(kept.PUBLIC_URL)
+  const unset = await lab.deploy("--unset POSTS_PER_SECOND")
+  expect(unset).toContain("POSTS_PER_SECOND is now unset")
+  expect(invitationIn(unset).url).toBe(kept.PUBLIC_URL)
   expect(await lab.deploy("", lab.computer())).toContain("does not have the operator credential")
   expect(lab.values).toEqual(kept)
 

@@ -79,6 +79,8 @@ async function deploy(values: DeployValues): Promise<number> {
   for (const variable of values.unset)
     if (variable !== "WITNESS_KEY_NEXT" && isSecret(worker, variable)) await script.deleteSecret(variable)
   await script.schedule()
+  for (const [variable, value] of changes)
+    print(value === undefined ? `${variable} is now unset` : `${variable} is now ${value}`)
 
   print(`waiting for ${url}; a new address can take some minutes`)
   if (url !== workersDev && !changes.has("PUBLIC_URL"))
