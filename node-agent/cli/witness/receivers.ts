@@ -59,5 +59,5 @@ async function copy(receiver: Receiver, witness: WitnessApi): Promise<boolean> {
 }
 
 function repeat(name: string): string {
-  return `repeat its \`quorumbeat alerts add\` with --name ${name}`
+  return `run quorumbeat alerts add KIND URL-OR-KEY --name ${name}`
 }
