@@ -31,10 +31,13 @@ import { serviceFaults } from "./service-faults.ts"
 import { othersOnTicket, siteLossLimit } from "./site-loss.ts"
 
 export interface FaultBound {
+  /** Identifies the entry in `config check --json`, so its wording does not change. */
   readonly fault: string
+  /** Printed instead of `fault`. */
+  readonly words?: string
   /** The fault without its circumstances, if `fault` has any. */
   readonly loss?: string
-  /** If `stays` is set, this continues the word "stays". */
+  /** If `stays` is set, this continues the words "keeps running". */
   readonly outcome: string
   /** The service keeps its node. */
   readonly stays?: true
@@ -56,7 +59,7 @@ export interface FaultBound {
 
 /** In the words of the proof sheet. */
 export function outcomeText({ outcome, stays, stopsWithin: limit }: FaultBound): string {
-  return `${stays ? "stays" : ""}${outcome}${limit ? ` within ${limit.key} ${figure(limit.time)}` : ""}`
+  return `${stays ? "keeps running" : ""}${outcome}${limit ? ` within ${limit.key} ${figure(limit.time)}` : ""}`
 }
 
 /** The longest automatic failovers; `undefined` if there is none. */
@@ -142,10 +145,12 @@ function nodeFaults(setting: ServiceSetting, site: SiteConfig): readonly FaultBo
     const here = owners.filter(({ id }) => successors(id))
     const away = owners.filter(({ id }) => !successors(id))
     if (standing === "minority") return [siteStops(setting, site, `${who} dies`)]
+    const owner = { loss: `${who} dies`, words: `${who} dies while it runs the service` }
+    const bystander = { words: `${who} dies while another node runs the service` }
     return [
-      ...(here.length > 0 ? [{ ...ownerDies(setting, who, standing), loss: `${who} dies` }] : []),
-      ...(away.length > 0 ? [{ ...noSuccessor(setting, site, who), loss: `${who} dies` }] : []),
-      ...(nodes.length > 1 ? [bystanderDies(setting, site, who, standing)] : []),
+      ...(here.length > 0 ? [{ ...ownerDies(setting, who, standing), ...owner }] : []),
+      ...(away.length > 0 ? [{ ...noSuccessor(setting, site, who), ...owner }] : []),
+      ...(nodes.length > 1 ? [{ ...bystanderDies(setting, site, who, standing), ...bystander }] : []),
     ]
   })
 }
@@ -208,7 +213,7 @@ function bystanderDies(
 function restartByWitness(config: ClusterConfig, size: RingSize): string {
   const answer = answerBeforeRestart(config, size)
   return answer < assumed.witnessAnswer
-    ? `; may restart if the witness takes over ${answer} ms to answer`
+    ? `; may restart if the witness needs more than ${answer} ms to answer`
     : ""
 }
 
@@ -321,7 +326,7 @@ function siteLost({ config, sites, service, times }: ServiceSetting, fault: stri
   const set = isReplicated ? leavingOf(times) : 0
   return {
     fault,
-    outcome: `the next site in order takes over${isReplicated ? ", with all writes if it is in sync" : ""}`,
+    outcome: `${sites.length === 2 ? "the other site" : "the next site of the ticket"} takes over${isReplicated ? ", with all writes if it is in sync" : ""}`,
     worst: millis(free + claim + times.margin + times.order + set),
     figures: `mandate_ttl' ${figure(ttl)} + seen ${figure(seen)}${ranks} + claim ${figure(claim)} + margin ${figure(times.margin)} + order ${figure(times.order)}${isReplicated ? ` + set ${figure(set)}` : ""}`,
     successor: "site",
@@ -350,14 +355,23 @@ function withoutOtherSite(
 
 function witnessFaults({ config, sites }: ServiceSetting): readonly FaultBound[] {
   if (config.witness === undefined) return []
-  const wan = sites.length > 1 ? " and the sites hear each other" : ""
   return [
     {
       fault: "the witness cannot be reached",
       stays: true,
-      outcome: `, while each site has a majority alone${wan}`,
+      outcome: `, as long as ${conditionWithoutWitness(config, sites)}`,
       worst: millis(0),
       figures: "",
     },
   ]
+}
+
+function conditionWithoutWitness(config: ClusterConfig, sites: readonly SiteConfig[]): string {
+  if (sites.length > 1) return "the sites reach each other, and each has quorum without the witness"
+  const nodes = config.nodes.filter(({ site }) => site === sites[0]?.name)
+  const needsOther = ({ id, site }: NodeConfig): boolean =>
+    standingIn(siteLayout(config, site), [id]).kind !== "majority-alone"
+  return nodes.length === 2 && nodes.every(needsOther)
+    ? "both nodes are up and reach each other"
+    : "its site has quorum without the witness"
 }

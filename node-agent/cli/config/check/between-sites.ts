@@ -41,7 +41,7 @@ export function betweenSitesLines(config: ClusterConfig, isAll: boolean): readon
       "slowest witness",
       witness === undefined
         ? "does not matter, because no ticket has a witness among its voters"
-        : `${witness} ms per answer; with a slower one, services may pause when the WAN is cut`,
+        : `${witness} ms per answer; if the witness is slower, services may pause when the WAN is cut`,
     ],
     ...(isAll || config.wanProfile === "metro" ? [...wanRows(config), ...requestRows(config)] : []),
   ]
@@ -75,7 +75,7 @@ function requestRows(config: ClusterConfig): readonly (readonly string[])[] {
   return [
     [
       "witness requests",
-      `a day: ${count(healthy.posts)} if healthy, ${count(cut.posts)} while the WAN is cut, about ${count(flapping.posts)} while it flaps`,
+      `${count(healthy.posts)} a day if healthy, ${count(cut.posts)} while the WAN is cut, about ${count(flapping.posts)} while it flaps`,
     ],
     ["", quota],
   ]

@@ -181,9 +181,9 @@ function summaryOf(config: ClusterConfig, isAll: boolean): readonly string[] {
     return `site ${site.name}: ${names.join(", ")}`
   })
   const services = config.services.map((service) => {
-    const ticket = isAll || sites.length > 1 ? ` ticket ${service.ticket},` : ""
+    const ticket = isAll || sites.length > 1 ? `, ticket ${service.ticket}` : ""
     const resources = withPointers(service).map(labelOf).join(", ") || "no resources"
-    return `service ${service.name}: ${service.mode},${ticket} proof ${service.proof.kind}: ${resources}`
+    return `service ${service.name}: ${resources} (mode ${service.mode}${ticket}, fencing by proof ${service.proof.kind})`
   })
   const clones = (config.clones ?? []).map(
     ({ name, resources }) => `clone ${name}: ${resources.map(labelOf).join(", ")}`,
@@ -211,11 +211,15 @@ function labelOf({ name, sites, nodes }: ResourceConfig): string {
 /** Services that fare alike share a table. */
 function failureTables(config: ClusterConfig): readonly (readonly string[])[] {
   const tableOf = (service: ServiceConfig): string =>
-    aligned(failuresOf(config, service).map(({ failure, outcome }) => ["", `if ${failure}`, outcome])).join(
-      "\n",
-    )
+    aligned(
+      faultBounds(config, service, kinds).map((bound) => [
+        "",
+        `if ${bound.words ?? bound.fault}`,
+        failureOf(config, service, bound).outcome,
+      ]),
+    ).join("\n")
   return [...Map.groupBy(config.services, tableOf)].map(([rows, services]) => [
-    `what happens to ${services.map(({ name }) => name).join(", ")} (the time to start comes on top)`,
+    `what happens to ${services.map(({ name }) => name).join(", ")} (the times do not include the service's own start)`,
     rows,
   ])
 }
@@ -227,16 +231,14 @@ interface Failure {
   readonly downtime_ms: number | null
 }
 
-function failuresOf(config: ClusterConfig, service: ServiceConfig): readonly Failure[] {
-  return faultBounds(config, service, kinds).map((bound) => {
-    const { fault: failure, worst } = bound
-    if (service.mode === "manual" && (bound.successor !== undefined || bound.isRestarted))
-      return { failure, outcome: "stops until an operator starts it (manual mode)", downtime_ms: null }
-    const stranding = bound.successor && strandingsOf(config)[bound.successor].get(service.name)
-    if (stranding !== undefined && stranding.reason.code !== "no-quorum")
-      return { failure, outcome: strandingText(stranding), downtime_ms: null }
-    return { failure, outcome: outcomeOf(bound), downtime_ms: worst === undefined ? null : Math.ceil(worst) }
-  })
+function failureOf(config: ClusterConfig, service: ServiceConfig, bound: FaultBound): Failure {
+  const { fault: failure, worst } = bound
+  if (service.mode === "manual" && (bound.successor !== undefined || bound.isRestarted))
+    return { failure, outcome: "stops until an operator starts it (manual mode)", downtime_ms: null }
+  const stranding = bound.successor && strandingsOf(config)[bound.successor].get(service.name)
+  if (stranding !== undefined && stranding.reason.code !== "no-quorum")
+    return { failure, outcome: strandingText(stranding), downtime_ms: null }
+  return { failure, outcome: outcomeOf(bound), downtime_ms: worst === undefined ? null : Math.ceil(worst) }
 }
 
 function outcomeOf({
@@ -266,7 +268,7 @@ function documentOf({ config, warnings, machine }: Checked): object {
       : { survived: false, reason: survival.reason }
   const services = config.services.map((service) => {
     const { node, site } = survivalOf(config, service)
-    const failures = failuresOf(config, service)
+    const failures = faultBounds(config, service, kinds).map((bound) => failureOf(config, service, bound))
     return { name: service.name, node_loss: loss(node), site_loss: site && loss(site), failures }
   })
   const { name: cluster, version, checksum } = config

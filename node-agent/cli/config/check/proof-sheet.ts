@@ -30,8 +30,11 @@ import { aligned } from "../../table.ts"
 
 export function proofSheet(config: ClusterConfig): string {
   return [
-    ...section("how long others wait for a lease to expire (Q1)", stretchedTimes(config)),
-    ...section("timings", timings(config)),
+    ...section(
+      "how long other nodes wait for a lease to expire, allowing for clock drift (Q1)",
+      stretchedTimes(config),
+    ),
+    ...section("timing rules (labels such as T1 are rules of protocol/SPEC.md)", timings(config)),
     ...section("votes", [...siteVotes(config), ...ticketVotes(config)]),
     ...config.services.flatMap((service) =>
       section(`worst-case downtime of ${service.name} after one fault, excluding its own start time`, [
@@ -39,13 +42,22 @@ export function proofSheet(config: ClusterConfig): string {
         ...faults(config, service),
       ]),
     ),
-    `assumed: a hop takes ${hopTime} ms, a pass ${figure(passTime(config.timings, largestRing(config)))} ms, and a node is late by ${config.timings.lateness} ms at most; witness ${assumed.witnessAnswer} ms, WAN ${assumed.wanDelay} ms one way, disk ${assumed.write} ms`,
+    ...section("the times assume at most", assumptions(config)),
     ...section("witness", cost(config)),
   ].join("\n")
 }
 
 function section(title: string, lines: readonly string[]): readonly string[] {
   return lines.length === 0 ? [] : ["", title, ...lines.map((line) => `  ${line}`)]
+}
+
+function assumptions(config: ClusterConfig): readonly string[] {
+  const pass = figure(passTime(config.timings, largestRing(config)))
+  return [
+    `${hopTime} ms for the token to reach the next node, and ${pass} ms to visit all nodes of a site`,
+    `${config.timings.lateness} ms for a node to get a CPU, and ${assumed.write} ms for a disk write`,
+    `${assumed.witnessAnswer} ms for the witness to answer, and ${assumed.wanDelay} ms each way on the WAN`,
+  ]
 }
 
 function stretchedTimes({ timings: t }: ClusterConfig): readonly string[] {
@@ -65,8 +77,8 @@ function siteVotes(config: ClusterConfig): readonly string[] {
     const { weight, majority, voters } = siteLayout(config, name)
     const expected = expectedVotes(config, name)
     const breaker = config.nodes.find(({ id }) => id === tieBreaker)
-    const extra = breaker === undefined ? "" : `, tie-breaker ${breaker.name} included`
-    return `V6   ${name} (${policy}): nodes ${expected - weight}${extra} + witness ${weight} = ${expected}, majority ${majority}: 2 * ${majority} > ${expected}${voters.length === 1 ? ", a single node" : ""}`
+    const extra = breaker === undefined ? "" : ` (including the tie-breaker ${breaker.name})`
+    return `V6   site ${name} (policy ${policy}): nodes ${expected - weight}${extra} + witness ${weight} = ${expected} ${expected === 1 ? "vote" : "votes"}; quorum needs ${majority}, which only one side can have${voters.length === 1 ? " (a single node)" : ""}`
   })
 }
 
@@ -74,7 +86,7 @@ function ticketVotes(config: ClusterConfig): readonly string[] {
   if (config.sites.length < 2) return []
   return config.tickets.map(({ name }) => {
     const voters = ticketVoters(config, name).map((each) => (each.kind === "site" ? each.site : "witness"))
-    return `V10  ticket ${name}: ${ticketMajority(config, name)} of ${voters.length}: ${voters.join(", ")}`
+    return `V10  ticket ${name} needs ${ticketMajority(config, name)} of ${voters.length} votes: ${voters.join(", ")}`
   })
 }
 
@@ -88,7 +100,7 @@ function proof(config: ClusterConfig, service: ServiceConfig): readonly string[]
   ]
   const grade = word === "operator-only" ? "OPERATOR ONLY" : word.replace("-", " ")
   return [
-    `S21  grade ${grade}: takeover ${times.length === 0 ? "only by an operator" : times.join(", ")}`,
+    `S21  fencing grade ${grade}: takeover ${times.length === 0 ? "only by an operator" : times.join(", ")}`,
     ...(problem === undefined ? [] : [`     ${problem}`]),
   ]
 }
@@ -96,7 +108,7 @@ function proof(config: ClusterConfig, service: ServiceConfig): readonly string[]
 function faults(config: ClusterConfig, service: ServiceConfig): readonly string[] {
   return aligned(
     faultBounds(config, service, kinds).flatMap((bound) => [
-      [bound.fault, worst(bound).padStart(9), outcomeText(bound)],
+      [bound.words ?? bound.fault, worst(bound).padStart(9), outcomeText(bound)],
       ...(bound.figures === "" ? [] : [["", "", `= ${bound.figures}`]]),
     ]),
   )
@@ -119,16 +131,16 @@ function cost(config: ClusterConfig): readonly string[] {
       ? `set summary_interval_ms and renewal_ms to ${fittingInterval} or more; otherwise the witness asks for up to ${longest} when 40 % of the quota is used (A5)`
       : `it would need ${fittingInterval}, and voice_ttl_ms allows ${longest} (T8): use the paid plan`
   return [
-    useLine("healthy ", healthy),
-    useLine("degraded", degraded),
-    `a [heartbeat] in the alert rules, once a minute, adds ${count(heartbeatUse.calls)} requests to the object and ${count(heartbeatUse.rowsWritten)} rows written; each scrape adds one request to both`,
+    useLine("while healthy", healthy),
+    useLine("while degraded (quorum needs the witness's vote)", degraded),
+    `a [heartbeat] in the alert rules, once a minute, adds ${count(heartbeatUse.calls)} requests to the object and ${count(heartbeatUse.rowsWritten)} rows written; each scrape of the metrics adds one request to the Worker and one to the object`,
     `free plan, healthy: ${healthyOnFreePlan} clusters like this one fit one account`,
-    `free plan, reserve: ${sitesOnReserve} of their sites can have a node off and depend on the witness's vote all day`,
+    `free plan, reserve: the quota that is kept for votes lets ${sitesOnReserve} of their sites depend on the witness's vote all day`,
     fitsFreePlan
       ? "free plan, degraded: one cluster fits all day"
       : `free plan, degraded: does not fit all day at summary_interval_ms ${summaryInterval}: ${needed}`,
-    `paid plan: ${dollars(healthyMonth)} a month for a healthy cluster, ${dollars(degradedMonth)} for one that is degraded all month; $5 for the account, which covers much of it`,
-    `the free plan allows ${count(freePlan.requests)} requests, ${count(freePlan.rowsWritten)} rows written and ${count(freePlan.rowsRead)} rows read a day for the whole account; the cron trigger takes ${count(cronUse.objectRequests)}, ${count(cronUse.rowsWritten)} and ${count(cronUse.rowsRead)}`,
+    `paid plan: ${dollars(healthyMonth)} a month for a healthy cluster, ${dollars(degradedMonth)} for one that is degraded all month; the account's base price of $5 includes much of that`,
+    `the free plan allows ${count(freePlan.requests)} requests, ${count(freePlan.rowsWritten)} rows written and ${count(freePlan.rowsRead)} rows read a day for the whole account; the witness's cron trigger uses ${count(cronUse.objectRequests)} requests, ${count(cronUse.rowsWritten)} rows written and ${count(cronUse.rowsRead)} rows read`,
   ]
 }
 
@@ -140,7 +152,7 @@ export function isOwnWitness(url: string): boolean {
 }
 
 function useLine(state: string, { posts, calls, rowsWritten, rowsRead }: WitnessUse): string {
-  return `${state}  a day: ${count(posts)} requests to the Worker, ${count(posts + calls)} to its object, ${count(rowsWritten)} rows written, ${count(rowsRead)} read`
+  return `each day ${state}: ${count(posts)} requests to the Worker, ${count(posts + calls)} to its object, ${count(rowsWritten)} rows written, ${count(rowsRead)} read`
 }
 
 function dollars(value: number): string {

@@ -117,7 +117,7 @@ describe("an existing file", () => {
     expect(new Set(outcomes(tight))).toEqual(
       new Set(["restarts, if its lease ends first: lease_ms is below 415 (T21)"]),
     )
-    expect(new Set(outcomes(twelve))).toEqual(new Set(["stays, and may pause"]))
+    expect(new Set(outcomes(twelve))).toEqual(new Set(["keeps running, and may pause"]))
   })
 
   test("[T21] that follows the advice is accepted, and has no warning", () => {
