@@ -80,6 +80,8 @@ const apart = [
   /^state\.rotation\.keys /,
   // Its summaries name no start.
   /^state\.startId /,
+  // Only witnesses since 0.5.0 send it, and only while they have no document.
+  /^state\.configuration\.registered\.undocumented /,
   // An operator's command of then has no words about what it leads to.
   /^state\.operator\.requests\[\]\.consequences?\b/,
   /^state\.(ring\.log|left\.messages)\[\]\.parsed/,
