@@ -107,7 +107,7 @@ export const catalogue = catalogueOf({
   // Services.
   "dual-active": opens("critical", "service", "was active on two nodes (split brain)", {
     advice:
-      "Check the service's data. If `service-found-active` was reported too, it was started by hand or at boot, and the agent stops that copy. Otherwise keep the flight records of both nodes for a bug report.",
+      "Check the service's data. If `service-found-active` was reported too, it was started by hand or at boot, and the agent stops that copy. A wrong `fence confirm` can also cause it. Otherwise keep the flight records of both nodes for a bug report.",
     despiteSilentSite: true,
   }),
   "dual-active-ended": ends(["dual-active"], "service", "is active on one node only"),
@@ -143,7 +143,7 @@ export const catalogue = catalogueOf({
     advice: "Stop the service on that node manually, or power the node off.",
   }),
   "service-cleared": ends(["service-failed", "service-stop-failed"], "service", "was cleaned up"),
-  "service-down": opens("critical", "service", "is down: no node can run it", {
+  "service-down": opens("critical", "service", "is down", {
     advice: `${seeStatus} If the service has failed, fix the cause, then run \`quorumbeat service cleanup SERVICE\`.`,
     // A service that moves between nodes is placed again within a moment.
     forMs: millis(5_000),

@@ -17,6 +17,7 @@ import { hasChecksIn, ledgerOf, type RunOptions, type RunResult, whatBreaks } fr
 import { basicFaults } from "../faults/tables.ts"
 import { describeTopology, drawTopology } from "../faults/topology.ts"
 import type { World } from "../world/world.ts"
+import { holdOperations } from "./slow-services.ts"
 
 type Fault = (world: World, victim: NodeId) => void
 
@@ -64,7 +65,11 @@ const mishaps: Readonly<Record<string, Fault>> = {
   },
 }
 
-type DrillOptions = WitnessedOptions & { readonly seed: number }
+interface DrillOptions extends WitnessedOptions {
+  readonly seed: number
+  /** Lets the seed draw that no start finishes before the repair. `npm run simulate` sets it. */
+  readonly slowsStarts?: boolean
+}
 
 interface DrillResult {
   readonly violations: readonly string[]
@@ -87,6 +92,10 @@ export function runDrill(options: DrillOptions): DrillResult {
   }
   // A stream of its own, so that named seeds keep their faults.
   const pickForSenders = picker(createRandom(Math.imul(options.seed, 0x85ebca6b) ^ 0x71374491))
+  const pickForStarts = picker(createRandom(Math.imul(options.seed, 0x27d4eb2f) ^ 0x59f111f1))
+  const hasSlowStarts = options.slowsStarts === true && pickForStarts([true, false, false, false])
+  if (hasSlowStarts) story.push("starts last until the repair")
+  const finishStarts = hasSlowStarts ? holdOperations(world, "start-service") : undefined
   const broken = whatBreaks(() => {
     cluster.receiver.failing = pick([0.2, 0.6])
     cluster.eventLoss = pick([0, 0.5, 1])
@@ -107,6 +116,7 @@ export function runDrill(options: DrillOptions): DrillResult {
       cluster.run(45)
     }
     cluster.receiver.blocked.clear()
+    finishStarts?.()
     story.push(`repaired at t=${world.now}`, `event loss ${cluster.eventLoss}`)
     new Faults(world, random, basicFaults).mend()
     cleanUp(cluster)
@@ -171,7 +181,7 @@ const offlineEvery = 8
 
 /** Adds the drills to the first part of a seed. */
 export function withDrill(result: RunResult, { seed, trace }: Pick<RunOptions, "seed" | "trace">): RunResult {
-  const { violations, notifications } = runDrill({ seed, trace })
+  const { violations, notifications } = runDrill({ seed, trace, slowsStarts: true })
   const offline = seed % offlineEvery === 0 ? runOfflineDrill({ seed, trace }).violations : []
   return { ...result, notifications, violations: [...result.violations, ...violations, ...offline] }
 }

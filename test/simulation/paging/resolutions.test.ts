@@ -5,6 +5,7 @@ import { calmVotes } from "../../support/calm.ts"
 import { configOf, type LayoutName } from "../../support/layouts.ts"
 import { WitnessedWorld } from "../../support/witnessed-world.ts"
 import { ledger } from "../replicas/setup.ts"
+import { holdOperations } from "./slow-services.ts"
 
 interface Case {
   readonly layout: LayoutName
@@ -43,18 +44,6 @@ function anyRunning({ world }: WitnessedWorld): number {
   return [...world.hosts.values()].find(({ node }) => node !== undefined)?.id ?? 0
 }
 
-/** Returns the function that lets the starts finish. */
-function holdStarts({ world: { services } }: WitnessedWorld): () => void {
-  const carryOut = services.carryOut.bind(services)
-  const held: (() => void)[] = []
-  services.carryOut = (host, effect) =>
-    effect.kind === "start-service" ? void held.push(() => carryOut(host, effect)) : carryOut(host, effect)
-  return () => {
-    services.carryOut = carryOut
-    for (const start of held) start()
-  }
-}
-
 describe.each<[string, Case]>([
   ["the witness", { layout: "1x2" }],
   ["a node", { layout: "1x3" }],
@@ -64,7 +53,7 @@ describe.each<[string, Case]>([
   test("stays paged during a slow start", () => {
     const cluster = pagedAsDown(situation)
     const { world } = cluster
-    const finishStarts = holdStarts(cluster)
+    const finishStarts = holdOperations(world, "start-service")
     world.services.failing.clear()
     world.command(anyRunning(cluster), { kind: "service-cleanup", service: ledger })
     cluster.run(240)

@@ -63,7 +63,11 @@ export const serviceProblems = {
     text: ({ state, owner, reason, ...outage }) =>
       `${serviceIs(outage)} ${stateText({ state, owner, reason })}`,
     fix: givenRemedy,
-    paging: pagesOneOf(outageKinds, outageTarget, "while it starts or stops, or during planned work"),
+    paging: pagesOneOf(
+      outageKinds,
+      outageTarget,
+      "in maintenance, or while a change of the configuration stops it",
+    ),
   }),
   "down-at-site": entry<Outage & OfSite>({
     means: "A service is down at the site that holds its ticket.",
@@ -241,7 +245,8 @@ function outageTarget(
   if (status.configuration.changing?.services.some((name) => name === service))
     return { subject: service, isPlanned: true }
   const { reason_code, failures = [] } = serviceIn(status, service) ?? {}
-  const inTransition = failures.length > 0 ? "service-failed" : undefined
+  // A service that starts or stops serves no clients either. Its page waits for 40 s (SPEC A23.2).
+  const inTransition = failures.length > 0 ? "service-failed" : "service-down"
   const kind = reason_code === "stop-failed" ? "service-stop-failed" : (kindByState[state] ?? inTransition)
   return serviceTarget(kind, { service }, status)
 }

@@ -322,7 +322,7 @@ describe("[A25] one outage pages a receiver once", () => {
     const router = new Router(circumstances(receiverToml("pager") + receiverToml("chat") + routes))
     expect(router.take(web("service-failed"), web("service-down")).wait(600)).toEqual([
       "chat trigger: service web has failed",
-      "pager trigger: service web is down: no node can run it",
+      "pager trigger: service web is down",
     ])
   })
 

@@ -175,7 +175,7 @@ describe("[A10] a node that was shut down", () => {
 
   it("holds back neither a service that is down, nor another node, nor its own later crash", () => {
     const router = new Router().take(reported("a2", "info"), signal("service-down", "web", { site: "north" }))
-    expect(router.wait(20)).toEqual(["pager trigger: service web is down: no node can run it"])
+    expect(router.wait(20)).toEqual(["pager trigger: service web is down"])
     expect(router.take(reported("a1", "warning")).wait(11)).toEqual(["pager trigger: node a1 is down"])
     const again = new Router().take(reported("a2", "info"))
     again.take(up("a2")).wait(15)
