@@ -63,6 +63,7 @@ export const slow: readonly string[] = [
   "simulation/mutations",
   "simulation/orders/orders",
   "simulation/paging/drills",
+  "simulation/paging/outages",
   "simulation/paging/promise",
   "simulation/paging/senders",
   "simulation/quorum/cold-start",
