@@ -7,6 +7,7 @@ import { isConfigurationRefused, partsOf, restored } from "../../core/quorum/wit
 import type { CloneStatus } from "../../core/service/clones.ts"
 import { gateFaultText } from "../../core/step/obstacle.ts"
 import { primaryDown } from "../../core/step/replica.ts"
+import type { FailoverReason } from "../forecast/reasons.ts"
 import type { StatusAnswer } from "../report/answer.ts"
 import { witnessAdvice } from "./advice/advice.ts"
 import { forcedFaults } from "./forced.ts"
@@ -42,6 +43,7 @@ export function faultsIn(answer: StatusAnswer, from: Viewpoint = onThisNode): re
     ...setupFaults(answer),
     ...cutPaths(status),
     ...witnessFaults(status, from),
+    ...refusedTickets(status),
     ...clock_problems.map((detail, index) =>
       problemOf({ code: "clock-fault", detail, cause: status.clock_problem_codes?.[index] }),
     ),
@@ -222,6 +224,14 @@ function cutPaths({ path_risks = [], outlook = [], witness, sites }: Status): re
   return path_risks
     .filter(({ to }) => isCut(to))
     .map(({ to, text }) => problemOf({ code: "path-cut", to, detail: text }))
+}
+
+/** Unlike most doubts of the forecast, this one is a known fault that only an operator ends (SPEC M6.7). */
+function refusedTickets({ forecast = [] }: Status): readonly Problem[] {
+  const tickets = forecast
+    .flatMap(({ services }) => services.map(({ cause }) => cause as FailoverReason | undefined))
+    .flatMap((cause) => (cause?.code === "witness-ahead" ? cause.ticket : []))
+  return [...new Set(tickets)].map((ticket) => problemOf({ code: "witness-ahead", ticket }))
 }
 
 /** Faults that would make the witness's vote unavailable when it is needed. */

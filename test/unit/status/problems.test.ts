@@ -101,6 +101,7 @@ const cases: { readonly [Code in ProblemCode]: Case<Code> } = {
   "witness-quarantined": ["witness-quarantined 0a1b2c3d", {}],
   "witness-unpinned": ["witness-quarantined 0a1b2c3d", {}],
   "witness-restored": ["witness-restored 0a1b2c3d", {}],
+  "witness-ahead": ["- north", { ticket: "main" }],
   "memo-refused": ["witness-memo-refused n1", {}],
   "certificate-expiring": ["witness-certificate-expiring n1 own", {}],
   "node-copied": ["node-copied n2", {}],

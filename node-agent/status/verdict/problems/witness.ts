@@ -78,6 +78,15 @@ export const witnessProblems = {
     fix: givenRemedy,
     paging: pages("witness-restored", theWitness),
   }),
+  "witness-ahead": entry<{ ticket: string }>({
+    means: "The witness would refuse its vote to the holder of a ticket.",
+    severity: "warning",
+    text: ({ ticket }) =>
+      `the witness would refuse its vote for ticket ${ticket}, so a WAN outage would interrupt the ticket's services`,
+    fix: ({ ticket }) =>
+      remedy`Move the ticket to another site once: ${command(`quorumbeat ticket move ${ticket} SITE`)}`,
+    paging: noIncident("of its own", thisSite),
+  }),
   "memo-refused": entry({
     means: "The node cannot open its site's memo.",
     severity: "warning",
