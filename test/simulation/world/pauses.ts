@@ -82,6 +82,7 @@ export class Pauses {
     host.exposedUntil = open
       ? Math.max(exposedUntil, now + exposure(host, [...this.#hosts.values()]))
       : exposedUntil
+    exposeInherited(host, now)
     this.#around.tell(host, { kind: "suspended", slept })
     for (const service of host.leases.keys()) this.#oracle.leaseFiles.leased(host, service, now)
     host.frozen = true
@@ -110,6 +111,17 @@ function wakeClock(host: Host, now: number): number {
   for (const [service, lease] of host.leases)
     host.leases.set(service, { ...lease, from: now, until: lease.until + slept })
   return slept
+}
+
+/**
+ * An agent cannot take back a deadline that a service has read from its predecessor. So only that service is
+ * excused, and only if at most one ring lease is left.
+ */
+function exposeInherited(host: Host, now: number): void {
+  const latest = now + longestOf(timingsOf(host)).lease / (1 - host.config.timings.rho)
+  for (const [service, lease] of host.leases)
+    if (lease.life !== host.life && lease.until <= latest)
+      host.leases.set(service, { ...lease, isExposed: true })
 }
 
 /**

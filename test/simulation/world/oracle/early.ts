@@ -40,11 +40,11 @@ export function forgottenOwner({ node }: Host, hosts: Hosts, now: number): strin
     )
       continue
     for (const { id, leases, exposedUntil, suspendedAt } of hosts.values()) {
-      const { until = 0, epoch = "0" } = leases.get(service) ?? {}
+      const { until = 0, epoch = "0", isExposed } = leases.get(service) ?? {}
       // A later membership may have assigned the service to that node.
       if (compareActivations(epoch, assignment.epoch) > 0) continue
       if (view.members.includes(id) || unstopped.includes(id) || suspendedAt !== undefined) continue
-      if (until > now && until > exposedUntil && exposedUntil <= now)
+      if (until > now && until > exposedUntil && exposedUntil <= now && !isExposed)
         return `${service}: node ${node.self.id} forgot node ${id}, which may act until ${until}`
     }
   }

@@ -68,7 +68,7 @@ export class LeaseFiles {
   /** A lease file was written. */
   leased(host: Host, service: ServiceName, now: number): void {
     const lease = host.leases.get(service)
-    if (lease === undefined || lease.until <= now || host.exposedUntil > now) return
+    if (lease === undefined || lease.until <= now || lease.isExposed || host.exposedUntil > now) return
     this.#checkLease(host, service, now)
     const { right: proved, ring } = this.#proved.get(`${host.id}|${service}|${lease.epoch}`) ?? {}
     if (proved === undefined || lease.right > proved || lease.until > trueTime(host, lease.right) + 0.001)
@@ -86,7 +86,7 @@ export class LeaseFiles {
    */
   adjusted(host: Host, service: ServiceName, now: number): void {
     const lease = host.leases.get(service)
-    if (lease === undefined || lease.until <= now || isPassedOver(host, now)) return
+    if (lease === undefined || lease.until <= now || lease.isExposed || isPassedOver(host, now)) return
     this.#checkAlone(host, service, now)
     const right = trueTime(host, lease.right)
     if (lease.until > right + 0.001)
@@ -127,7 +127,7 @@ export class LeaseFiles {
       const theirs = other.leases.get(service)
       if (other === host || theirs === undefined || isPassedOver(other, now)) continue
       // A service on a guest that was frozen uses its remaining lease to the end of the margin.
-      if (theirs.until <= other.exposedUntil) continue
+      if (theirs.isExposed || theirs.until <= other.exposedUntil) continue
       const margin = theirs.proof?.kind === "self-lease" ? theirs.proof.margin : millis(0)
       const gone = other.running.has(service)
         ? trueTimeOfAdjusted(other, after(theirs.end, margin))

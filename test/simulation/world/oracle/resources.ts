@@ -46,7 +46,7 @@ function mayAct(host: Host, { name, proof }: ServiceConfig, now: number): boolea
   if (!host.running.has(name) || host.suspendedAt !== undefined || host.exposedUntil > now) return false
   if (proof.kind === "operator" || proof.kind === "watchdog") return true
   const lease = host.leases.get(name)
-  if (lease === undefined || lease.until <= host.exposedUntil) return false
+  if (lease === undefined || lease.isExposed || lease.until <= host.exposedUntil) return false
   return (
     (proof.kind === "gate" ? lease.until : trueTimeOfAdjusted(host, after(lease.end, proof.margin))) > now
   )
