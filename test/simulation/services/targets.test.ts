@@ -113,6 +113,43 @@ test("[O7] [S10] a move to a node at the migration threshold names the cleanup t
   expect(world.runUntil(() => world.active("ledger").join() === "1", 20_000)).toBe(true)
 })
 
+test("[O7] [S30] a move names the service that cannot follow", () => {
+  const services = [
+    service("ledger", selfLease),
+    service("app", { ...selfLease, only_with: [ledger], nodes: ["n1", "n2"] }),
+  ]
+  const world = new World(calmConfigOf("1x3", { service: services }), { seed: 1 })
+  world.start()
+  world.run(10_000)
+  const moveTo = (id: number): string => {
+    const answer = answerTo(world, { kind: "service-move", service: ledger, to: nodeId(id) })
+    world.run(10_000)
+    return answer
+  }
+  expect(moveTo(2)).toBe("done: service-move is ordered")
+  expect(moveTo(3)).toMatch(/^done: service-move is ordered; app cannot follow ledger and stays on n2: n3 /)
+  expect([world.active("ledger"), world.active("app")]).toEqual([[3], [2]])
+  expect(moveTo(1)).toBe("done: service-move is ordered")
+  expect(world.active("app")).toEqual([1])
+})
+
+test("[O7] [S30] a move to another site names the service that has another ticket", () => {
+  const ticket = ["main", "second"].map((name) => ({ name, sites: ["north", "south"] }))
+  const services = [
+    service("ledger", { ...selfLease, ticket: "main" }),
+    service("app", { ...selfLease, ticket: "second", only_with: [ledger] }),
+  ]
+  const world = new World(calmConfigOf("2x1", { ticket, service: services }), { seed: 1 })
+  world.start()
+  expect(world.runUntil(() => world.active("app").join() === "1", 30_000)).toBe(true)
+  world.run(3_000)
+  expect(answerTo(world, { kind: "service-move", service: ledger, to: nodeId(2) })).toContain(
+    "app cannot follow ledger, because it has another ticket",
+  )
+  world.run(20_000)
+  expect([world.active("ledger"), world.active("app")]).toEqual([[2], [1]])
+})
+
 test("[O7] a start is not called impossible while the nodes are still probing the service", () => {
   const world = changeableWorld(cluster(3, 1), 1)
   world.start()

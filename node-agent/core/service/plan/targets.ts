@@ -14,6 +14,7 @@ import type { OperatorCommand } from "../../step/events.ts"
 import { nameOf } from "../../step/step.ts"
 import { abilityAt, isWithoutTicket, newestSet, orderedMove, siteOf } from "../../ticket/in-sync-sites.ts"
 import { takeoverAt, takeoversOfTicket } from "../../ticket/reports/standby-reports.ts"
+import { distantCompanion } from "../clones.ts"
 import {
   candidacyOf,
   obstaclesHere,
@@ -21,12 +22,13 @@ import {
   targetOf,
   withExpectedObstacles,
 } from "../coordinator/candidates.ts"
+import { withFollowers } from "../coordinator/followers.ts"
 import { excludedText, reasonClause } from "../coordinator/reasons.ts"
 import { reachObstacle } from "../pointers/reach.ts"
 import { whyNoPromotion, whyReadOnly } from "../replicas/instance-notes.ts"
 import type { ServiceState } from "../state.ts"
 import { failingStop } from "./failing-stops.ts"
-import { hypothesisOf } from "./hypothesis.ts"
+import { assignmentIn, type Hypothesis, hypothesisOf } from "./hypothesis.ts"
 import { planOf, strandedBy } from "./plan.ts"
 
 /** Why the site could not run the services of the ticket, as far as its heartbeats say. */
@@ -188,7 +190,7 @@ export function consequencesOf(
       .map(({ name, reason, cause }) =>
         cause === "unreachable" ? reason : `${name} will not start there: ${reason}`,
       )
-    return [...waiting, ...idle]
+    return [...waiting, ...idle, ...leftAtSite(node, command.ticket)]
   }
   if (command.kind === "maintenance-on") return movesCancelledBy(node, command.service)
   if (command.kind === "node-standby") return outagesAfter(node, command, now)
@@ -239,11 +241,43 @@ function stoppedWith({ config, ordered }: ServiceState, name: ServiceName, to?: 
 function outagesAfter(node: ServiceState, command: OperatorCommand, now: Instant): readonly string[] {
   if (node.view === undefined) return []
   const before = hypothesisOf(node, node.view, now)
-  const { outcomes } = planOf(before, [{ kind: "command", command }])
+  const { outcomes, after } = planOf(before, [{ kind: "command", command }])
   return [
     ...[...strandedBy(before, command)].map(
       ([name, reason]) => `${name} stops, because ${reasonClause(reason)}`,
     ),
     ...[...outcomes.values()].flatMap((outcome) => (outcome.kind === "starts" && outcome.unreachable) || []),
+    ...leftBehind(before, after),
   ]
+}
+
+/** The services that keep running where they are, although one in their `only_with` moves (SPEC S30.4). */
+function leftBehind(before: Hypothesis, after: Hypothesis): readonly string[] {
+  return after.node.config.services.flatMap((service) => {
+    const { name } = service
+    const owner = assignmentIn(after, name)?.owner
+    const companion = owner && distantCompanion(after.node, service, owner)
+    const target = companion && assignmentIn(after, companion)?.owner
+    if (!owner || !companion || !target || target === assignmentIn(before, companion)?.owner) return []
+    const obstacle = isInMaintenance(after.node.ordered, name)
+      ? "it is in maintenance"
+      : obstacleOnNode(after.node, name, target, after.now)
+    const reason = obstacle === undefined ? "" : `: ${obstacle}`
+    return `${name} cannot follow ${companion} and stays on ${nameOf(after.node, owner)}${reason}`
+  })
+}
+
+/** The services of other tickets that follow a service of this ticket (`only_with`). */
+function leftAtSite(node: ServiceState, ticket: Ticket): readonly string[] {
+  return node.config.services
+    .filter((service) => service.ticket === ticket)
+    .flatMap((leader) =>
+      withFollowers(node, leader)
+        .filter((follower) => follower.ticket !== ticket && isAssignedHere(node, follower.name))
+        .map(({ name }) => `${name} cannot follow ${leader.name}, because it has another ticket`),
+    )
+}
+
+function isAssignedHere({ ordered }: ServiceState, name: ServiceName): boolean {
+  return ordered.services.some(({ service, assignment }) => service === name && assignment !== undefined)
 }
