@@ -26,6 +26,7 @@ import {
 } from "../../core/service/coordinator/at-holder.ts"
 import { thresholdOf } from "../../core/service/coordinator/candidates.ts"
 import { shownReason } from "../../core/service/coordinator/early.ts"
+import { blockedDatabaseOf } from "../../core/service/coordinator/failures.ts"
 import { configurationAgrees, reasonOf } from "../../core/service/coordinator/placement.ts"
 import {
   type ExcludedNode,
@@ -221,6 +222,8 @@ export interface NodeStatus extends GateStatus, LeftoverStatus, ForceStatus, Par
     readonly impairment?: Obstacle | undefined
     /** A service in its `only_with` that runs on another node, to which it cannot follow. */
     readonly apart_from?: string | undefined
+    /** The service has failed, and starts after this database, whose writes are blocked. */
+    readonly blocked_database?: string | undefined
     readonly pointer_faults?: ReachStatus["pointer_faults"]
     readonly pointers_confirmed?: ReachStatus["pointers_confirmed"]
     readonly unreachable?: ReachStatus["unreachable"]
@@ -428,6 +431,7 @@ function serviceStatus(
     ...abilityStatus(node, record.service),
     impairment: phase && impairmentIn(phase),
     apart_from: service && isStaying ? distantCompanion(node, service, assignment.owner) : undefined,
+    blocked_database: record.failures.length > 0 ? blockedDatabaseOf(node, record.service) : undefined,
     ...reachStatus(node, record),
     safety: service === undefined ? undefined : safetyNow(node, service, now),
     ...(service?.replicas === true ? replicationStatus(node, service, record, now) : {}),

@@ -312,6 +312,8 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | u
       : undefined
   if (forData !== undefined) return forData
   if (state === "starting" || reason_code === "starting") return undefined
+  if (service.blocked_database !== undefined)
+    return remedy`It may fail because writes to ${service.blocked_database} are blocked. Repair that first, and ${name} is retried at once. ${logAdvice(failures.map(({ node }) => node))}`
   if (failures.length > 0)
     return remedy`${logAdvice(failures.map(({ node }) => node))} Then run ${command(`quorumbeat service cleanup ${name}`)}.`
   // The other nodes then report a duplicate, whose advice is to remove the node's own address.

@@ -1,4 +1,5 @@
 /** Service failures (SPEC S10): the backoff before a node is tried again, and the expiry of old failures. */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../../protocol/configuration/profiles.ts"
 import {
   after,
@@ -12,10 +13,13 @@ import { beginAct } from "../../quorum/view.ts"
 import { failuresOn } from "../../replicated/apply.ts"
 import type { Message } from "../../replicated/messages.ts"
 import { order } from "../../ring/token.ts"
+import type { InSyncSet } from "../../step/replica.ts"
 import { withEntry } from "../../step/step.ts"
 import { newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
+import { shortfallOf } from "../replicas/sets.ts"
 import { hasLasted, type TimedCondition } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
+import { laterThan } from "./sequence.ts"
 
 type Forget = Message & { readonly kind: "forget" }
 
@@ -69,6 +73,37 @@ export function mayRestartAtOnce(
   const resources = config.services.find((service) => service.name === name)?.resources ?? []
   const limit = resources.find((each) => each.name === resource)?.restartLimit ?? 0
   return resource !== undefined && count <= Math.max(1, limit)
+}
+
+/**
+ * Ends the backoff of services that start after a database whose writes are no longer blocked, because their
+ * starts may have failed for that reason (SPEC S10.3). `before` has the in-sync sets before this delivery.
+ */
+export function endPausesAfterBlockedWrites(
+  node: ServiceState,
+  before: readonly InSyncSet[] | undefined,
+): void {
+  if (node.pauses.size === 0 || before === node.ordered.inSync) return
+  for (const database of node.config.services) {
+    if (!blocksWrites(database, before) || blocksWrites(database, node.ordered.inSync)) continue
+    const later = laterThan(node.config, database.name)
+    node.pauses = new Map([...node.pauses].filter(([name]) => !later.has(name)))
+  }
+}
+
+/** A database that blocks writes, and after which this service starts. */
+export function blockedDatabaseOf(
+  { config, ordered }: ServiceState,
+  name: ServiceName,
+): ServiceName | undefined {
+  return config.services.find(
+    (database) => blocksWrites(database, ordered.inSync) && laterThan(config, database.name).has(name),
+  )?.name
+}
+
+function blocksWrites(database: ServiceConfig, sets: readonly InSyncSet[] | undefined): boolean {
+  const set = sets?.find(({ service }) => service === database.name)
+  return set !== undefined && database.alone === "wait" && shortfallOf(database, set) > 0
 }
 
 /** The end of the node's backoff. It is in the past if the node may be tried. */

@@ -73,3 +73,12 @@ export function reasonNotToStart(
   if (moveOf(node, service.ticket) !== undefined) return { code: "ticket-moving" }
   return record.mode === "manual" && !record.summoned ? { code: "manual" } : undefined
 }
+
+/** The services that start after this one, directly or through other services. */
+export function laterThan({ services }: ClusterConfig, name: ServiceName): ReadonlySet<ServiceName> {
+  const later = new Set([name])
+  for (const earlier of later)
+    for (const service of services) if (prerequisitesOf(service).includes(earlier)) later.add(service.name)
+  later.delete(name)
+  return later
+}
