@@ -27,8 +27,11 @@ export interface ReplicaResource {
   monitor(signal?: AbortSignal): Promise<RoleFinding>
   /** Replicates from this primary only, or from no node. `diverged`: it has writes that the primary lacks. */
   follow(primary: Peer | undefined, signal: AbortSignal): Promise<"following" | "diverged">
-  /** After `diverged`: saves the diverged writes, then rewinds the data or makes a full copy. */
-  rejoin(primary: Peer, signal: AbortSignal, keep: Keep): Promise<void>
+  /**
+   * After `diverged`: saves the diverged writes, then rewinds the data or makes a full copy. A driver that
+   * finds the primary to have this data up to `markOffset` may keep only the `diverged-writes`.
+   */
+  rejoin(primary: Peer, signal: AbortSignal, keep: Keep, markOffset?: number): Promise<void>
   /**
    * The replication position. A replica answers once it has applied everything that it received.
    * `hasPrimary`: it is ordered to follow one, so the answer is not for the choice of the next.

@@ -212,8 +212,8 @@ export class PostgresqlReplica implements ReplicaResource {
     })
   }
 
-  rejoin(primary: Peer, signal: AbortSignal, keep: Keep): Promise<void> {
-    return this.#replace(signal, () => this.#rejoining.rejoin(primary, keep, signal))
+  rejoin(primary: Peer, signal: AbortSignal, keep: Keep, markOffset?: number): Promise<void> {
+    return this.#replace(signal, () => this.#rejoining.rejoin(primary, { keep, markOffset }, signal))
   }
 
   async #replace(signal: AbortSignal, work: () => Promise<void>): Promise<void> {

@@ -47,18 +47,24 @@ export class Work {
     return this.run(what, asOwner(owner, ["sh", "-c", `cd / || exit\n${script}`, "sh", ...words]), signal)
   }
 
-  /** If the command fails, throws the reason that it printed. `what` labels progress and errors. */
+  /**
+   * If the command fails, throws the reason that it printed. `what` labels progress and errors. A command
+   * that prints a line matching `enough` is killed, and has succeeded.
+   */
   async run(
     what: string,
     program: readonly string[],
     signal?: AbortSignal,
     environment: Readonly<Record<string, string>> = {},
+    enough?: RegExp,
   ): Promise<void> {
+    const early = new AbortController()
     let last = ""
     let firstError: string | undefined
     this.#notes.set("copy", { effect: "info", text: what })
     let lastPercent = 0
     const onLine = (line: string): void => {
+      if (enough?.test(line)) early.abort()
       const [, total, percent] = /\/ *(\d+) kB \((\d+)%\)/.exec(line) ?? []
       if (percent === undefined) {
         // After an error, `pg_basebackup` and `initdb` report what they remove.
@@ -77,13 +83,14 @@ export class Work {
       action: "change",
       program,
       timeLimit: noTimeLimit,
-      signal,
+      signal: enough === undefined ? signal : AbortSignal.any([early.signal, signal ?? early.signal]),
       onLine,
     } as const
     const failure = await this.#context
       .run({ ...change, environment: { ...environment, LC_ALL: "C" } })
       .then((status) => (status === 0 ? undefined : endings.exited(status)), reasonOf)
     this.#notes.set("copy", undefined)
+    if (failure === "cancelled" && early.signal.aborted && signal?.aborted !== true) return
     if (failure !== undefined) throw new CommandFailed(`${what}: ${failure}`, firstError ?? last)
   }
 }

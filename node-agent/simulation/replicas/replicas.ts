@@ -126,7 +126,7 @@ export class WorldReplicas {
   #rejoin(host: Host, service: ServiceName, order: Follow): void {
     const instance = this.instance(host.id, service)
     const source = this.#sourceOf(host, service, order.primary)
-    const steps = source && rejoin(instance, source, order.keep ?? "all")
+    const steps = source && rejoin(instance, source, order)
     const { life } = instance
     const take = (step: RejoinStep | undefined): void => {
       instance.rejoinStep = undefined

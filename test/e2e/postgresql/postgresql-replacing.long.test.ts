@@ -1,15 +1,18 @@
 // Old data stays until its replacement is complete. A crash here ends the agent's work and kills the server; it loses no unsynced data.
 import { execFileSync } from "node:child_process"
+import { once } from "node:events"
 import { existsSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs"
+import { createConnection, createServer } from "node:net"
 import { dirname, join } from "node:path"
-import { afterEach, expect, it, vi } from "vitest"
+import { afterEach, expect, it, onTestFinished, vi } from "vitest"
 import type { Keep } from "../../../node-agent/core/step/replica.ts"
 import { entriesOf } from "../../../node-agent/resources/postgresql/data/layout.ts"
+import { parsePosition } from "../../../node-agent/resources/postgresql/standby/wal.ts"
 import { Work } from "../../../node-agent/resources/postgresql/work.ts"
 import { failureOf } from "../../../node-agent/resources/resource.ts"
 import { signal } from "../../support/driver-context.ts"
 import { a1, a2, count, first, formPair, patiently, second, write } from "../../support/postgresql/pair.ts"
-import { programs } from "../../support/postgresql/servers.ts"
+import { port, programs } from "../../support/postgresql/servers.ts"
 
 const { run } = Work.prototype
 let mounted: string | undefined
@@ -177,6 +180,67 @@ it("[PG24] an unreadable file at the primary changes nothing, and a read-only on
   expect(a1.said.join()).not.toContain("copying")
   expect(saved()).toEqual([expect.stringMatching(/^journal-/), "latest"])
   expectRowsIn("latest")
+})
+
+/** A link of about 5 MB/s to a2. Returns its address, and a function that tells how much a2 has sent. */
+async function slowLink(): Promise<{ readonly address: string; readonly sent: () => number }> {
+  const address = "127.0.0.9"
+  let sent = 0
+  const proxy = createServer((client) => {
+    const server = createConnection(port, a2.peer(second).address)
+    client.on("error", () => undefined).on("close", () => server.destroy())
+    server.on("error", () => undefined).on("close", () => client.end())
+    client.pipe(server)
+    server.on("data", (bytes: Buffer) => {
+      sent += bytes.length
+      client.write(bytes)
+      server.pause()
+      setTimeout(() => server.resume(), bytes.length / 5_000)
+    })
+  })
+  await once(proxy.listen(port, address), "listening")
+  onTestFinished(() => void proxy.close())
+  return { address, sent: () => sent }
+}
+
+it("[PG24] the check before a rewind does not fetch the data", async () => {
+  await diverge()
+  await a2.ask("CREATE TABLE later AS SELECT generate_series(1, 400000)")
+  const { address, sent } = await slowLink()
+  const fetched = new Map<string, number>()
+  onStep(async (what, real) => {
+    const before = sent()
+    await real()
+    fetched.set(what, sent() - before)
+  })
+  await a1.resource.rejoin({ ...a2.peer(second), address }, signal, "diverged-writes")
+  expect(fetched.get("checking the rewind")).toBeLessThan((fetched.get("rewinding") ?? 0) / 2)
+  await expect.poll(() => count(a1), patiently).toBe(newRows)
+})
+
+it("[PG24] WAL that the primary cannot read fails one rewind, and then leads to a full copy", async () => {
+  await diverge()
+  const { address } = await slowLink()
+  // The name sorts after those of the segments, so `pg_rewind` gets to it last.
+  writeFileSync(join(a2.data, "pg_wal/roots.bak"), "text", { mode: 0o600 })
+  const attempt = () => a1.resource.rejoin({ ...a2.peer(second), address }, signal, "diverged-writes")
+  await expect(attempt()).rejects.toThrow(/^rewinding.*Permission denied/)
+  await a1.resource.start(signal)
+  expect((await a1.resource.position()).epoch).toBe(first)
+  await attempt()
+  await expect.poll(() => count(a1), patiently).toBe(newRows)
+})
+
+it.each([
+  ["has the last mark, only the diverged WAL is", 0, false],
+  ["lacks the last mark, all data is", 1, true],
+])("[RS38] if the primary %s kept", async (_, beyondFork, isAcknowledged) => {
+  await diverge()
+  const [, fork = ""] =
+    readFileSync(join(a2.data, "pg_wal/00000003.history"), "utf8").trim().split("\n").at(-1)?.split("\t") ??
+    []
+  await a1.resource.rejoin(a2.peer(second), signal, "all", parsePosition(fork) + beyondFork)
+  expect((await a1.resource.details()).diverged?.isAcknowledged).toBe(isAcknowledged)
 })
 
 it("[PG24] the third failed rewind leads to a full copy", async () => {

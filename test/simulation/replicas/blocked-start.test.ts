@@ -1,14 +1,17 @@
 /** An application has to write in order to start, and that write waits for a diverged replica (SPEC RS43). */
 import { describe, expect, test } from "vitest"
+import { judge } from "../../../node-agent/status/verdict/verdict.ts"
 import { nodeId } from "../../../protocol/units.ts"
-import type { Plain } from "../../support/config-builder.ts"
-import { configOf, type LayoutName } from "../../support/layouts.ts"
-import { statusAt } from "../world/status.ts"
-import type { World } from "../world/world.ts"
+import { calmRing } from "../../support/calm.ts"
+import { type Plain, service } from "../../support/config-builder.ts"
+import { configOf, type LayoutName, selfLease } from "../../support/layouts.ts"
+import { answerAt, statusAt } from "../world/status.ts"
+import { World } from "../world/world.ts"
 import { ledger, moveTicket, setAt } from "./setup.ts"
 import {
   beforeSwitchover,
   breakPooler,
+  firstResources,
   isPromoted,
   moveService,
   serves,
@@ -69,6 +72,24 @@ describe.each(clusters)("[RS43] with %s", (_, layout, keys) => {
     expect(world.violations).toEqual([])
   })
 
+  test("[RS38] after failed starts, the old primary's unacknowledged writes raise no alert", () => {
+    const world = afterDivergence(layout, keys, (each) => {
+      each.services.resources.laterStarts.set(`3:${ledger}`, [{ takes: 5, fails: true }])
+      breakPooler(each, [2])
+      crash(each)
+    })
+    const failures = () => statusAt(world, 2).services[0]?.failures.find(({ node }) => node === "n2")?.count
+    expect(world.runUntil(() => failures() === 2, 90_000)).toBe(true)
+    for (const id of [2, 3])
+      world.services.resources.laterStarts.set(`${id}:${ledger}`, [{ takes: 5, fails: false, writes: true }])
+    const old = world.replicas.instance(nodeId(1), ledger)
+    expect(old.canFollow(world.replicas.instance(nodeId(2), ledger).data)).toBe(false)
+    world.start(1)
+    expect(world.runUntil(() => setAt(world, 2).includes(1), 90_000)).toBe(true)
+    expect(world.violations).toEqual([])
+    expect(old.setAside.length).toBe(0)
+  })
+
   function duringSlowRewind(): World {
     const world = afterDivergence(layout, keys, (each) => {
       breakPooler(each, [2], 8_000)
@@ -90,6 +111,9 @@ describe.each(clusters)("[RS43] with %s", (_, layout, keys) => {
 
   test("the primary stays up for a rewind that outlasts the application's start timeout", () => {
     const world = duringSlowRewind()
+    expect(world.runUntil(() => !isPromoted(world, 2), 20_000)).toBe(false)
+    // The failure is not counted yet, so another problem has to page meanwhile.
+    expect(JSON.stringify(judge(answerAt(world, 2)))).toContain('"writes-wait"')
     expect(world.runUntil(() => !isPromoted(world, 2), 300_000)).toBe(true)
     expect(setAt(world, 2)).toContain(1)
     expect(world.violations).toEqual([])
@@ -118,4 +142,45 @@ test("[RS43] a commit that waits on a primary that has not opened lets no data b
   expect(storedSet(world)?.floor).toEqual(floor)
   world.replicas.unopened.clear()
   expect(serves(world, 2, 10_000)).toBe(true)
+})
+
+describe("[S10] an application in a service of its own", () => {
+  /** Writes are blocked, and `app` and the unrelated `other` are in a backoff of more than a minute. */
+  function inBackoff(keys: Plain): World {
+    const resource = [firstResources.postgresql]
+    const services = [
+      service(ledger, { ...selfLease, replicas: true, alone: "wait", resource }),
+      service("pooler", { ...selfLease, after: [ledger] }),
+      service("app", { ...selfLease, nodes: ["n1"], ...keys }),
+      service("other", { ...selfLease, nodes: ["n1"] }),
+    ]
+    const world = new World(configOf("1x2", { timings: calmRing, service: services }))
+    for (const name of ["app", "other"]) world.services.failing.add(`1:${name}`)
+    world.start()
+    expect(world.runUntil(() => setAt(world, 1).length === 2, 30_000)).toBe(true)
+    world.replicas.cuts.add("1>2")
+    const failures = () => statusAt(world, 1).services.find(({ name }) => name === "app")?.failures[0]?.count
+    expect(world.runUntil(() => failures() === 5, 200_000)).toBe(true)
+    world.run(5_000)
+    return world
+  }
+
+  const dependencies = [{ after: [ledger], only_with: [ledger] }, { after: ["pooler"] }]
+
+  test.each(dependencies)("is started as soon as writes resume: %j", (keys) => {
+    const world = inBackoff(keys)
+    world.services.failing.clear()
+    world.replicas.cuts.clear()
+    expect(world.runUntil(() => world.active("app").length > 0, 20_000)).toBe(true)
+    world.run(5_000)
+    expect(world.active("other")).toEqual([])
+    expect(world.violations).toEqual([])
+  })
+
+  test.each(dependencies)("has advice that names the blocked writes: %j", (keys) => {
+    const { not_running } = judge(answerAt(inBackoff(keys), 2))
+    const adviceFor = (name: string) => not_running.find(({ text }) => text.includes(name))?.fix
+    expect(adviceFor("app")).toContain("writes to ledger are blocked")
+    expect(adviceFor("other")).toMatch(/^On n1, read/)
+  })
 })

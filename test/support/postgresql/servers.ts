@@ -20,7 +20,7 @@ import { binDir, programs } from "./version.ts"
 
 export { programs }
 
-const port = 5544
+export const port = 5544
 /** The owner of the data. */
 const owner = ownerOf("/")
 

@@ -453,7 +453,7 @@ export class ReplicaKeeper {
     await this.#rejoins.attempt(async () => {
       this.#context.log(`${mismatch} and will be replaced`)
       await this.#exclusively(async (signal) => {
-        if (!isOver()) await this.#replica.rejoin(primary, signal, order.keep ?? "all")
+        if (!isOver()) await this.#replica.rejoin(primary, signal, order.keep ?? "all", order.markOffset)
       }).catch(failedIn("rejoin"))
       if (!isOver() && !(await follows())) throw new Error(`${mismatch}, even after a rejoin`)
     })

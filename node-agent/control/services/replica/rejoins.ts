@@ -45,6 +45,11 @@ export class Rejoins {
 /** Whether the work for `before` has to end. That the node enters the set is a result of this work. */
 export function supersedes(next: Follow, before: Follow | undefined): boolean {
   if (before === undefined || !isSameData(next.primary, before.primary)) return true
-  const keepsMore = before.keep === "diverged-writes" && next.keep !== before.keep
+  const keepsMore = offsetToShare(next) > offsetToShare(before)
   return before.mayReplace && next.isInSet !== true && (!next.mayReplace || keepsMore)
+}
+
+/** The whole old copy is kept unless the primary has the replica's data up to this offset. */
+function offsetToShare({ keep, markOffset = Number.POSITIVE_INFINITY }: Follow): number {
+  return keep === "diverged-writes" ? 0 : markOffset
 }

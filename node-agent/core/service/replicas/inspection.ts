@@ -21,7 +21,8 @@
  * 2. The data came from the current primary, or a fork and a mark of its epoch are known and show no such
  *    loss. It may be replaced. Marks trail the writes by about a second, so the driver first saves the writes
  *    that only this replica has.
- * 3. Anything else proves nothing. The data may be replaced, but the whole old copy is kept.
+ * 3. Anything else proves nothing. The data may be replaced, but the whole old copy is kept. If only the fork
+ *    is unknown, as after failed starts, a driver that can find the fork in the data makes the comparison.
  *
  * So every replacement saves what the primary lacks, and doubt costs disk space, not data. A hold is kept in
  * memory only. After a restart of the agent, the same comparison is made again with the stored marks, and
@@ -38,6 +39,7 @@ import { report } from "../../step/notices.ts"
 import {
   belowMark,
   type HighWaterMark,
+  type InSyncSet,
   type InstanceNote,
   type Keep,
   type Position,
@@ -114,7 +116,7 @@ export type InspectionResult =
   | { readonly kind: "pending" }
   /** The primary lacks acknowledged writes up to this mark, and this replica has some of them. */
   | { readonly kind: "held"; readonly mark: HighWaterMark }
-  | { readonly kind: "replaceable"; readonly keep: Keep }
+  | { readonly kind: "replaceable"; readonly keep: Keep; readonly markOffset?: number }
 
 /**
  * What may become of the replica's data if it cannot follow the primary. `keep` says what the driver saves
@@ -147,10 +149,22 @@ export function inspectionResult(
   // only if this data is of a higher epoch, and are skipped.
   const mark = marks.find((bound) => bound.epoch !== epoch && isCutOff(bound) && isCutOff(position))
   if (mark !== undefined) return { kind: "held", mark }
+  const lastMark = fork === undefined ? lastMarkOffset(marks, position.epoch, set) : undefined
+  if (lastMark !== undefined) return { kind: "replaceable", keep: "all", markOffset: lastMark }
   // No mark shows a missing write. That is evidence only if both a fork and a mark of the data's own epoch
   // are known.
   const isComplete = fork?.epoch === position.epoch && marks.some((bound) => bound.epoch === fork.epoch)
   return { kind: "replaceable", keep: isComplete ? "diverged-writes" : "all" }
+}
+
+/**
+ * The offset of the highest mark of this epoch (SPEC RS38.1). Undefined if a loss may have been accepted
+ * since, because the primary may then lack acknowledged writes after that mark.
+ */
+function lastMarkOffset(marks: readonly HighWaterMark[], epoch: string, set: InSyncSet): number | undefined {
+  const ofEpoch = marks.filter((mark) => mark.epoch === epoch)
+  const isValid = ofEpoch.length > 0 && marks.every(({ history }) => history === set.history)
+  return isValid ? Math.max(...ofEpoch.map(({ offset }) => offset)) : undefined
 }
 
 /** Returns the status note about a replica that is held or behind, and raises or ends the alert. */

@@ -128,6 +128,16 @@ async function hasLongRecord({ read, facts }: AskedServer, position: number): Pr
   return found.length > 0 && found.readBigUInt64LE() === BigInt(address) && begin.some((byte) => byte !== 0)
 }
 
+/** Timeline histories alone do not prove that. False if a server no longer has that WAL. */
+export async function isWalSharedUpTo(
+  own: AskedServer,
+  other: AskedServer,
+  position: number,
+): Promise<boolean> {
+  const [here, there] = await Promise.all([walBefore(own, position), walBefore(other, position)])
+  return here.length > 0 && here.equals(there)
+}
+
 /** The WAL just before an LSN. Empty if the server does not have it. */
 async function walBefore({ read, facts }: AskedServer, position: number): Promise<Buffer> {
   const part = partBefore(facts.lineage, position, facts.segmentBytes, comparedBytes)

@@ -18,7 +18,7 @@ import type { Session } from "../session.ts"
 import type { Work } from "../work.ts"
 import { type Attempt, copyAll } from "./copying.ts"
 import { compare, prepareConnection, stopStreaming, withPrimary } from "./following.ts"
-import { askPrimary, relationOf } from "./lineage.ts"
+import { askPrimary, isWalSharedUpTo, relationOf } from "./lineage.ts"
 import { CannotRewind, checkpointSource, rewind } from "./rewinding.ts"
 import { surveySource } from "./source-files.ts"
 import { isUnopenedFrom } from "./timelines.ts"
@@ -27,6 +27,12 @@ import { isUnopenedFrom } from "./timelines.ts"
 const rewindsMax = 3
 /** Time in ms that a cancelled attempt spends on cleaning up. The next verb does the rest. */
 const cleanUpTimeout = 2_000
+
+/** What the core has ordered to be saved (SPEC RS38.1). */
+interface Saving {
+  readonly keep: Keep
+  readonly markOffset: number | undefined
+}
 
 export class Rejoining {
   readonly #instance: Instance
@@ -41,10 +47,10 @@ export class Rejoining {
   }
 
   /** On success the server is a standby that streams from the primary. */
-  rejoin(primary: Peer, keep: Keep, signal: AbortSignal): Promise<void> {
+  rejoin(primary: Peer, saving: Saving, signal: AbortSignal): Promise<void> {
     const instance = this.#instance
     return this.#replace(primary, signal, async (attempt) => {
-      if (instance.hasData) return await this.#rewindOrCopy(attempt, primary, keep)
+      if (instance.hasData) return await this.#rewindOrCopy(attempt, primary, saving)
       if (!instance.isUnfinished) return await copyAll(attempt, "nothing")
       if (isMarkedRecoverable(instance) && entriesOf(instance.data).length === 0)
         throw new Error(
@@ -52,7 +58,7 @@ export class Rejoining {
         )
       // A base backup writes this file last. With it, the data may be sound under a stale mark of 0.3.0.
       if (!existsSync(join(instance.data, "global/pg_control"))) return await copyAll(attempt, "delete-first")
-      await copyAll(attempt, keep === "all" ? "everything" : "nothing")
+      await copyAll(attempt, saving.keep === "all" ? "everything" : "nothing")
     })
   }
 
@@ -115,22 +121,24 @@ export class Rejoining {
     return { instance, work, signal, source, ...found }
   }
 
-  async #rewindOrCopy(attempt: Attempt, primary: Peer, keep: Keep): Promise<void> {
+  async #rewindOrCopy(attempt: Attempt, primary: Peer, { keep, markOffset }: Saving): Promise<void> {
     const { instance, work, signal } = attempt
     // This also runs crash recovery, without which a crashed server cannot be rewound.
     if (!instance.isRunning) await instance.start(signal)
-    const { own, relation } = await compare(instance, attempt.source, signal, async (own, other) => {
+    const { own, relation, hasMark } = await compare(instance, attempt.source, signal, async (own, other) => {
       const relation = await relationOf(own, other)
       if (relation.kind === "diverged")
         await instance.waits.during(`a checkpoint on ${primary.name}`, () => checkpointSource(other, signal))
-      return { own: own.facts, relation }
+      const isMarkBeforeFork = "from" in relation && markOffset !== undefined && markOffset <= relation.from
+      const hasMark = isMarkBeforeFork && (await isWalSharedUpTo(own, other, relation.from))
+      return { own: own.facts, relation, hasMark }
     })
     if (relation.kind === "contained") return await instance.shutDown(signal)
     // The primary then has all WAL that this node had before its failed promotion.
     const isUnopened = "from" in relation && isUnopenedFrom(instance, own.lineage, relation.from)
     const kept = isUnopened
       ? whatToKeep(relation, "diverged-writes", undefined, primary.name)
-      : whatToKeep(relation, keep, instance.settings().complete, primary.name)
+      : whatToKeep(relation, hasMark ? "diverged-writes" : keep, instance.settings().complete, primary.name)
     if (kept === "journal" && "from" in relation) {
       assertRoom([roomForWal(instance, own, relation.from)])
       await keepWal(instance, own, relation.from, work, signal)
@@ -139,7 +147,11 @@ export class Rejoining {
       // It counts as failed until its result is consistent.
       this.#failedRewinds += 1
       try {
-        return await rewind(attempt, own, relation.from, kept)
+        return await rewind(attempt, own, {
+          from: relation.from,
+          kept,
+          hasFailedBefore: this.#failedRewinds > 1,
+        })
       } catch (cause) {
         if (signal.aborted || cause instanceof CannotRewind) this.#failedRewinds -= 1
         if (!(cause instanceof CannotRewind)) throw cause

@@ -20,9 +20,22 @@ export class CannotRewind extends Error {}
 /** Messages of `pg_rewind`, which runs in the C locale. */
 const lasting = /WAL record|pg_wal\/|common ancestor|wal_log_hints|Permission denied/
 const neverConnected = /could not connect to server|connection to server at .* failed/
+/** It has compared both servers and read the local WAL, and fetches the data next. */
+const planned = /need to copy \d+ MB/
+
+interface RewindOptions {
+  /** The LSN at which the WAL diverges. */
+  readonly from: number
+  readonly kept: Kept
+  readonly hasFailedBefore: boolean
+}
 
 /** Leaves the data marked as unfinished, because it needs WAL from the primary to become consistent. */
-export async function rewind(attempt: Attempt, own: ServerFacts, from: number, kept: Kept): Promise<void> {
+export async function rewind(
+  attempt: Attempt,
+  own: ServerFacts,
+  { from, kept, hasFailedBefore }: RewindOptions,
+): Promise<void> {
   const { instance, work, signal } = attempt
   await assertWalAtSource(attempt, from)
   const shortage = shortageOf(await roomForData(instance, "copy"))
@@ -30,7 +43,10 @@ export async function rewind(attempt: Attempt, own: ServerFacts, from: number, k
   await makeWritable(attempt)
   await instance.shutDown(signal)
   await endTimeline(attempt, own, from)
-  await runRewind(attempt, "checking the rewind", "--dry-run").catch((cause) => {
+  // A complete dry run fetches as much as the rewind. That is worth its time only if a failed rewind could
+  // not be undone, or to find out whether the cause of an earlier failure is lasting.
+  const enough = shortage === undefined && !hasFailedBefore ? planned : undefined
+  await runRewind(attempt, "checking the rewind", ["--dry-run"], enough).catch((cause) => {
     // `pg_rewind` needs one of the connections that clients compete for, and a base backup does not.
     throw hasPrinted(cause, lasting) || hasPrinted(cause, crowded) ? new CannotRewind(reasonOf(cause)) : cause
   })
@@ -111,13 +127,14 @@ export async function checkpointSource({ session, facts }: AskedPrimary, signal:
 async function runRewind(
   { instance, source, work, signal }: Attempt,
   what: string,
-  ...more: readonly string[]
+  more: readonly string[] = [],
+  enough?: RegExp,
 ): Promise<void> {
   const options = [`--target-pgdata=${instance.data}`, "--progress", "--no-ensure-shutdown", ...more]
   const { command, environment } = remoteProgram(instance, source, "pg_rewind", options)
   for (const began = monotonicNow(); ; ) {
     try {
-      return await work.run(what, command, signal, environment)
+      return await work.run(what, command, signal, environment, enough)
     } catch (cause) {
       if (!hasPrinted(cause, crowded) || !(await mayRepeat(began))) throw cause
     }

@@ -196,6 +196,31 @@ test.each([
   keeper.end()
 })
 
+test.each([
+  [{ markOffset: 6 }, false],
+  [{ keep: "diverged-writes" }, false],
+  [{ markOffset: 8 }, true],
+  [{}, true],
+] as const)("[RS38] [RS39] a rejoin gets the mark, and then %j cancels it: %s", async (next, isCancelled) => {
+  const rejoined = Promise.withResolvers<void>()
+  const calls: { readonly signal: AbortSignal; readonly markOffset: number | undefined }[] = []
+  const { keeper, diverged } = keeperOf({
+    rejoin: (_primary, signal, _keep, markOffset) => {
+      calls.push({ signal, markOffset })
+      return rejoined.promise
+    },
+  })
+  const order = { kind: "follow", primary, mayReplace: true, keep: "all" } as const
+  diverged.add(`n1 ${address} 0.0.1.2`)
+  keeper.follow({ ...order, markOffset: 7 })
+  keeper.beReplica()
+  const { signal, markOffset } = await eventually(() => calls[0])
+  keeper.follow({ ...order, ...next })
+  expect([markOffset, signal.aborted]).toEqual([7, isCancelled])
+  rejoined.resolve()
+  keeper.end()
+})
+
 test("[RS39] failed rejoins back off for up to five minutes, until there is a new primary", async () => {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
