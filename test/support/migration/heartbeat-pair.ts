@@ -113,7 +113,8 @@ ln -s ${program} /usr/local/bin/quorumbeat`,
   }
 
   async stopHeartbeat(node: string): Promise<void> {
-    await this.run(node, `timeout 90 ${heartbeat} -k`)
+    const log = this.machines.of(node).folder("ha.log")
+    await this.run(node, `timeout 90 ${heartbeat} -k || { echo "status $?"; tail -n 40 ${log}; exit 1; }`)
   }
 
   /** In the node's home. Rejects with the output if the commands fail. */
