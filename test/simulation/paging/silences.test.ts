@@ -89,6 +89,6 @@ test("[A23] a start that hangs at a silenced site is not paged at the other site
   for (const { ticket } of world.config.services)
     world.command(1, { kind: "ticket-move", ticket, to: siteId("south") })
   cluster.run(120)
-  expect(cluster.live.map(({ kind, labels }) => `${kind} ${labels.site}`)).toEqual(["site-degraded south"])
+  expect(cluster.live.map(({ kind, labels }) => `${kind} ${labels.site}`)).toEqual(["service-down south"])
   expect(pages(cluster)).toEqual([])
 })
