@@ -4,6 +4,7 @@
  * If its old configuration gives it a majority alone, it would run the services beside those nodes. It has no
  * session with them, but it gets their hellos, which name their configuration. No node can have been added
  * without this one, so such a hello proves that this node has gone back in time. It then withholds its vote.
+ * So do several nodes that were restored together, once they have formed a ring with a majority.
  */
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -23,22 +24,28 @@ export function addedNodeOf({ config, configuration }: ChangeState): Configurati
 /** Checks the hello of an unknown node, if one has arrived in this step. */
 export function yieldToAddedNode(step: ChangeStep): void {
   const { node, now } = step
-  const { config, configuration, links, self, membership, leaving } = node
+  const { config, configuration, links, self, membership, leaving, view } = node
   const { id, at, inUse } = links.stranger ?? {}
   if (id === undefined || at !== now || inUse === undefined || addedNodeOf(node) !== undefined) return
-  if (viewStanding(config, self.site, [self.id]).kind !== "majority-alone") return
   // The change that is in progress here may be the one that adds the node.
-  if (configuration.prepared !== undefined || configuration.adopting !== undefined) return
+  if ((configuration.prepared ?? configuration.adopting ?? view?.joint) !== undefined) return
   const { version, isQuorate } = inUse
   // Files that were edited during a full cluster stop may all have the same version.
   const isCompeting = isQuorate && version >= config.version
   // A machine without quorum must not stop running services: an operator may have gone back on purpose.
   const isNewer = version > config.version && node.actedAt === undefined
-  if (!isCompeting && !isNewer) return
+  // A node without a majority may simply have been away, and gets the newer configuration from its peers.
+  const members = membership.kind === "operational" ? (view?.members ?? []) : []
+  const isRingOutdated = isQuorate && version > config.version && hasMajority(node, members)
+  if (!(isRingOutdated || (hasMajority(node, [self.id]) && (isCompeting || isNewer)))) return
   node.configuration = { ...configuration, addedNode: { id, version, outdated: config.checksum } }
   log(step, "error", "configuration-outdated", { node: id, version })
   if (membership.kind !== "booting" && leaving !== "departed")
     enterGather(step, "configuration-outdated", undefined)
+}
+
+function hasMajority({ config, self }: ChangeState, members: readonly NodeId[]): boolean {
+  return viewStanding(config, self.site, members).kind === "majority-alone"
 }
 
 /** Until when this node listens for hellos after its start, instead of acting. */

@@ -8,6 +8,7 @@ import { answerAt } from "../world/status.ts"
 import {
   bootsAfterRemoval,
   faultOfReturn,
+  pairReturns,
   type Restore,
   restoreSchedules,
   reverted,
@@ -46,6 +47,10 @@ test.each(drawn)("[LC32] it starts nothing, and rejoins as the status advises: %
   expect(world.violations).toEqual([])
 })
 
+test.each(drawn)("[LC32] a restored pair yields to three newer nodes: seed $seed", ({ seed, away }) => {
+  expect(pairReturns(seed, away)).toBeUndefined()
+})
+
 test("[LC32] a node without a record still takes the newer configuration from the witness", () => {
   const world = reverted({ ...usual, state: "lost" })
   world.start(1)
@@ -56,7 +61,8 @@ test("[LC32] a node without a record still takes the newer configuration from th
   expect(world.violations).toEqual([])
 })
 
-test("[LC32] after a deliberate restore, a returning machine without quorum stops nothing", () => {
+/** n1 runs the service while n2 is off. Then n2 boots, and has no quorum. */
+function restoredOnPurpose() {
   const world = reverted(usual)
   world.tolerate((rule) => rule !== "I1")
   world.powerOff(2)
@@ -64,6 +70,11 @@ test("[LC32] after a deliberate restore, a returning machine without quorum stop
   world.start(1)
   expect(world.runUntil(() => runsOnFirst(world), 60_000)).toBe(true)
   world.start(2)
+  return world
+}
+
+test("[LC32] after a deliberate restore, a returning machine without quorum stops nothing", () => {
+  const world = restoredOnPurpose()
   expect(world.runUntil(() => !runsOnFirst(world), 60_000)).toBe(false)
   expect(world.core(1).links.stranger?.inUse).toEqual({ version: 3, isQuorate: false })
 })
@@ -113,13 +124,7 @@ test.each([
 })
 
 test("[LC34] a node that has acted accepts no change while it hears a newer node without quorum", () => {
-  const world = reverted(usual)
-  world.tolerate((rule) => rule !== "I1")
-  world.powerOff(2)
-  world.cut(2, "@witness")
-  world.start(1)
-  expect(world.runUntil(() => runsOnFirst(world), 60_000)).toBe(true)
-  world.start(2)
+  const world = restoredOnPurpose()
   world.run(10_000)
   expect(apply(world, 1, cluster(1, 2, {}))).toMatch(/^refused: .*id 2 runs with version 3/)
   world.powerOff(2)

@@ -129,6 +129,28 @@ export function bootsAfterRemoval(world: World, isWitnessLost = false): string |
   return boots(world)
 }
 
+/** The first two of five nodes go back to the time when they were a pair, and so have a majority together. */
+export function pairReturns(seed: number, away: number): string | undefined {
+  const pair = started(cluster(2, 1), seed)
+  const world = started(cluster(5, 4), seed)
+  answerStrangers(world)
+  for (const id of [1, 2]) {
+    world.revert(pair.snapshot(id, ledger), "data-and-state")
+    world.host(id).config = pair.config
+    world.cut(id, "@witness")
+  }
+  if (!world.runUntil(() => world.active(ledger).length === 1, 60_000)) return "no failover"
+  const owner = `${world.active(ledger)}`
+  world.run(away)
+  // The pair acts until the next hello arrives.
+  world.tolerate(() => true)
+  world.start(1)
+  world.start(2)
+  world.run(5_000)
+  const isShared = world.runUntil(() => `${world.active(ledger)}` !== owner, 60_000)
+  return isShared ? `the service runs on ${world.active(ledger)}` : undefined
+}
+
 const layout = "1x2"
 
 export const restoreSchedules = {
@@ -139,6 +161,7 @@ export const restoreSchedules = {
   "first-node-reverted-no-quorum": { layout, play: () => meetsNodeWithoutQuorum(reverted(usual)) },
   "first-node-reverted-silence": { layout, play: () => outlivesOtherNode(reverted(usual)) },
   "first-node-reverted-cut": { layout, play: () => getsNetworkLate(reverted(usual)) },
+  "first-pair-reverted": { layout, play: () => pairReturns(1, 10_000) },
   "first-node-removed": { layout, play: () => bootsAfterRemoval(reverted(usual)) },
   "first-node-removed-witness-lost": { layout, play: () => bootsAfterRemoval(reverted(usual), true) },
 } as const
@@ -184,14 +207,20 @@ export const restoreMutations: readonly Mutation[] = [
   without(
     "added-node-without-quorum",
     "[LC32] a newer configuration counts although its node has no quorum",
-    [rules, "!isCompeting && !isNewer", "!isCompeting"],
+    [rules, "(isCompeting || isNewer)", "isCompeting"],
     "first-node-reverted-no-quorum",
   ),
   without(
     "added-node-too-late",
     "[LC32] a node that has acted yields to one with quorum",
-    [rules, "!isCompeting && !isNewer", "!isNewer"],
+    [rules, "(isCompeting || isNewer)", "isNewer"],
     "first-node-reverted-cut",
+  ),
+  without(
+    "added-node-ignored-by-majority",
+    "[LC32] several nodes that have a majority together yield too",
+    [rules, "isQuorate && version > config.version && hasMajority(node, members)", "false"],
+    "first-pair-reverted",
   ),
   without(
     "removed-first-node-acts",
