@@ -400,6 +400,8 @@ function serviceStatus(
   const owned = assignment?.owner === node.self.id && own !== undefined
   const state = placement?.kind === "blocked" ? "blocked" : owned ? own.phase : (phase?.phase ?? "stopped")
   const isStaying = state === "running" && assignment !== undefined && !assignment.revoked
+  // Whether a service that is leaving a standby node is expected depends on whether it will start again.
+  const isDrained = assignment?.revoked === true && node.ordered.standby?.includes(assignment.owner) === true
   return {
     name: record.service,
     ticket: service?.ticket ?? "",
@@ -418,7 +420,7 @@ function serviceStatus(
       record.preferred === undefined || record.isPreferredOnce === true
         ? undefined
         : nameOf(node, record.preferred),
-    expected: isExpectedHere(node, record, now),
+    expected: isExpectedHere(node, isDrained ? { ...record, assignment: undefined } : record, now),
     active_site: [...node.sites.values()].find(({ silent, active }) => !silent && active.has(record.service))
       ?.site,
     at_holder: reporter && atHolder(node, record.service, reporter),

@@ -55,6 +55,32 @@ describe.each(["2x1", "1x3"] as const)("[A23] a switchover in a cluster of %s", 
   })
 })
 
+describe("[A23] a manual service that is slow to stop on a node in standby", () => {
+  function stopping(...commands: readonly OperatorCommand[]): WitnessedWorld {
+    const cluster = started("1x3")
+    cluster.world.command(1, { kind: "service-manual", service: ledger })
+    cluster.run(5)
+    holdOperations(cluster.world, "stop-service")
+    for (const command of commands) {
+      cluster.world.command(1, command)
+      cluster.run(1)
+    }
+    cluster.run(90)
+    return cluster
+  }
+  const standby: OperatorCommand = { kind: "node-standby", node: nodeId(1) }
+
+  test("is not paged, because it is meant to stay stopped", () => {
+    expect(aboutLedger(stopping(standby))).toEqual([])
+  })
+
+  test("is paged if it is being moved", () => {
+    expect(aboutLedger(stopping({ kind: "service-move", service: ledger, to: nodeId(2) }, standby))).toEqual([
+      paged,
+    ])
+  })
+})
+
 test("[A23] the incident of another service does not hide a slow start", () => {
   const cluster = started("2x1", { service: [service("ledger", selfLease), service("web", selfLease)] })
   const { world } = cluster
