@@ -3,11 +3,13 @@ import { fstatSync } from "node:fs"
 import { tryOr } from "../../protocol/result.ts"
 import { runControl } from "../control/run.ts"
 import { controlDescriptor } from "../control/start.ts"
+import { restoreEnvironment } from "../host/kernel/shell-parent.ts"
 import { complain, exitStatus } from "../host/output.ts"
 
 export async function control(): Promise<number> {
   if (!isSocket(controlDescriptor))
     return complain(exitStatus.usage, "this command is started by `quorumbeat agent`, not by hand")
+  restoreEnvironment()
   runControl(controlDescriptor)
   return new Promise(() => undefined)
 }

@@ -13,11 +13,22 @@ import { constants } from "node:os"
  */
 const script = `trap '' HUP INT TERM; "$@" >/dev/null & echo $!; exec 2>/dev/null 3>&- 4>&-; wait $!`
 
+/** The shell drops variables with names such as `my.site`, so they travel as JSON in this one. */
+const carrier = "QUORUMBEAT_INHERITED"
+
 /** The process inherits standard error, a socket as descriptor 3, and `lock` as descriptor 4. */
 export function spawnBelowShell(name: string, command: readonly string[], lock?: number): ChildProcess {
+  const dropped = Object.entries(process.env).filter(([variable]) => !/^[a-z_]\w*$/i.test(variable))
   return spawn("/bin/sh", ["-c", script, name, ...command], {
+    env: { ...process.env, [carrier]: JSON.stringify(Object.fromEntries(dropped)) },
     stdio: ["ignore", "pipe", "inherit", "pipe", lock ?? "ignore"],
   })
+}
+
+/** Gives a process below the shell the variables that the shell has dropped. */
+export function restoreEnvironment(): void {
+  Object.assign(process.env, JSON.parse(process.env[carrier] ?? "{}"))
+  delete process.env[carrier]
 }
 
 /** The signal that ended the process, which the shell reports as 128 plus its number. */

@@ -31,6 +31,22 @@ const program = `
   console.log(process.cpuUsage(before).system / 1000)
 `
 
+it("[H2] the control process gets variables whose names a shell does not accept", () => {
+  const child = `
+    const { restoreEnvironment } = await import(${source("host/kernel/shell-parent.ts")})
+    restoreEnvironment()
+    console.error(JSON.stringify(Object.entries(process.env).filter(([name]) => /site|quorumbeat/i.test(name)).sort()))`
+  const parent = `
+    import { spawnBelowShell } from ${source("host/kernel/shell-parent.ts")}
+    spawnBelowShell("test", [process.execPath, "--input-type=module", "-e", ${JSON.stringify(child)}]).stdout.resume()`
+  const env = { "1site": "", SITE: "south", "my.site": "a 'b'\n$c" }
+  const { stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", parent], {
+    env,
+    encoding: "utf8",
+  })
+  expect(stderr.trim()).toBe(JSON.stringify(Object.entries(env)))
+})
+
 it("[H2] the agent does not spin in the kernel when its control process is killed", async () => {
   const [, cpu = "0"] = /^Cpus_allowed_list:\s+(\d+)/m.exec(readFileSync("/proc/self/status", "utf8")) ?? []
   const flags = ["--single-threaded-gc", "--input-type=module"]
