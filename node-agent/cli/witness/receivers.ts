@@ -32,11 +32,13 @@ export async function copyReceivers(witness: WitnessApi, values: NodeValues): Pr
   return isCopied
 }
 
-/** Empty if the agent cannot say, as before release 0.5.0. */
+/** Empty, with a warning, if the agent cannot say. */
 async function receiversOnNodes({ cluster }: WitnessApi, values: NodeValues): Promise<readonly Receiver[]> {
   const nodes = await findNodes(cluster, values)
   const receivers = nodes.kind === "ok" ? await nodes.value.forWitness() : nodes
-  return receivers.kind === "ok" ? receivers.value : []
+  if (receivers.kind === "ok") return receivers.value
+  warn(`could not check whether the nodes have alert receivers that this witness lacks: ${receivers.error}`)
+  return []
 }
 
 async function copy(receiver: Receiver, witness: WitnessApi): Promise<boolean> {

@@ -2,7 +2,8 @@
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
+import { copyReceivers } from "../../../node-agent/cli/witness/receivers.ts"
 import { run } from "../../support/cluster/child.ts"
 import { WebhookReceiver } from "../../support/receivers/webhook-receiver.ts"
 import { type Lab, useLab } from "../lab.ts"
@@ -154,6 +155,14 @@ describe("[A30] without a witness", () => {
     await alerts(lab, ["remove", "mail", ...onlyAtWitness])
     expect(await addWitness()).toContain("keeps its alert rules, which have no receiver mail")
     expect(await receivers()).toMatchObject([{ name: "webhook" }])
+
+    const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true)
+    onTestFinished(() => stderr.mockRestore())
+    const credential = readFileSync(credentialFile, "utf8").trim()
+    const nowhere = join(lab.cluster.layout.directory, "none")
+    const cluster = lab.cluster.layout.name
+    await copyReceivers({ url: witnessUrl, cluster, credential }, { "runtime-dir": nowhere, config: nowhere })
+    expect(stderr.mock.calls.join()).toContain("could not check whether the nodes have alert receivers")
 
     // As after a command that was interrupted before it copied anything.
     await alerts(lab, ["remove", "webhook", ...onlyAtWitness])
