@@ -356,7 +356,7 @@ function notAdded(
   const advice =
     unit.length > 0 && reasons.some(({ isUngated }) => isUngated)
       ? "Nothing was stopped. To fence it with a watchdog or a fence device instead of the gate, use --shared-data yes."
-      : "Fix that and repeat the command, or add --force."
+      : "Fix that and repeat the command. --force would add the service anyway, but not remove the obstacle."
   return failure([verdict, ...lines, advice].join("\n"))
 }
 

@@ -106,7 +106,7 @@ export class Caller {
 function reasonFor(cause: Error, place: string): string {
   const code = codeOf(cause) ?? cause.message
   if (code === "ECONNREFUSED")
-    return `${place}: no invitation is open; it has expired or was already used, so create a new one on that node`
+    return `${place}: no invitation is open; it was used or cancelled, or has expired, so run quorumbeat invite on that node`
   if (code === "ECONNRESET")
     return `${place}: the invitation has ended; repeat \`quorumbeat invite\` there, and this command with its token`
   if (code === "EPROTO" || code.startsWith("ERR_SSL"))

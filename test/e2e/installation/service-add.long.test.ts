@@ -98,7 +98,7 @@ describe("nothing changes", () => {
       `quorumbeat: web was not added, because ${nodes} cannot run it:`,
       expect.stringContaining(`  on ${nodes}: ${reason}`),
       ...(reason.includes("watchdog") ? [expect.stringContaining("It needs a watchdog")] : []),
-      "Fix that and repeat the command, or add --force.",
+      "Fix that and repeat the command. --force would add the service anyway, but not remove the obstacle.",
     ])
   })
 

@@ -88,7 +88,7 @@ function allowed(url: URL, policy: TargetPolicy, objection: string | undefined):
 }
 
 const allowedByOption =
-  "; on a witness of your own, add --allow-private-receivers to /etc/default/quorumbeat-witness and restart it"
+  "; on a witness of your own, add --allow-private-receivers to QUORUMBEAT_WITNESS_OPTIONS in /etc/default/quorumbeat-witness, and restart quorumbeat-witness"
 
 function notPublicHttp({ protocol, port }: URL): string | undefined {
   if (protocol !== "https:") return "only https is allowed"
