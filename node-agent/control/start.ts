@@ -67,6 +67,8 @@ export function spawnControl(
       isCondemned = true
       // The process may have just exited.
       tryOr(() => pid !== undefined && process.kill(pid, "SIGKILL"), false)
+      // A stopped shell would never reap it.
+      shell.kill("SIGCONT")
     },
     received: () => undefined,
     ended: () => undefined,

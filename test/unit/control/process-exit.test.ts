@@ -3,7 +3,8 @@ import { spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
-import { expect, it, onTestFinished } from "vitest"
+import { expect, it, onTestFailed, onTestFinished } from "vitest"
+import { spawnControl } from "../../../node-agent/control/start.ts"
 
 const source = (path: string) => JSON.stringify(join(import.meta.dirname, "../../../node-agent", path))
 const kills = 25
@@ -45,6 +46,15 @@ it("[H2] the control process gets variables whose names a shell does not accept"
     encoding: "utf8",
   })
   expect(stderr.trim()).toBe(JSON.stringify(Object.entries(env)))
+})
+
+it("[H2] the end of the control process is noticed although its shell was stopped", async () => {
+  const control = spawnControl([process.execPath, "-e", standIn], 0)
+  const [pid, parent] = String(await new Promise((resolve) => (control.received = resolve))).split(" ")
+  process.kill(Number(parent), "SIGSTOP")
+  onTestFailed(() => void process.kill(Number(parent), "SIGKILL"))
+  process.kill(Number(pid), "SIGKILL")
+  expect(await new Promise((resolve) => (control.ended = resolve))).toBe("signal SIGKILL")
 })
 
 it("[H2] the agent does not spin in the kernel when its control process is killed", async () => {
