@@ -36,7 +36,7 @@ import { holderHeard } from "../ticket/reports/status.ts"
 import { holdsTicket, voteDuration } from "../ticket/votes.ts"
 import { isDoubted } from "./doubts.ts"
 import { hasVoters, sharedTickets } from "./end.ts"
-import { lockedOut, strangerHeard } from "./locked-out.ts"
+import { lockedOut, lockoutOf, strangerHeard } from "./locked-out.ts"
 import { anchorSilence } from "./lost-anchor.ts"
 import { obey } from "./notices.ts"
 
@@ -113,11 +113,10 @@ export function refusalOf(
   // The assertion is visibly false.
   if (present.length > 0) return refused("still-here", `not off, but online: ${namesOf(node, present)}`)
   const deaf = lockedOut(node, off, now)
-  if (deaf.length > 0)
-    return refused(
-      "still-here",
-      `not off, but running with another ring key: ${namesOf(node, deaf)}. Copy the newest ring.key to all nodes`,
-    )
+  if (deaf.length > 0) {
+    const { cause, remedy } = lockoutOf(node, deaf, now)
+    return refused("still-here", `not off, but ${cause}: ${namesOf(node, deaf)}. ${remedy}`)
+  }
   const stranger = strangerHeard(node, now)
   if (stranger !== undefined)
     return refused(

@@ -54,7 +54,7 @@ import { holdsTicket, isForeignTicket } from "../ticket/votes.ts"
 import { doubtSets, doubtUnseenForce, isSetOf } from "./doubts.ts"
 import { completeIfDue, dropForce, sharedTickets } from "./end.ts"
 import { exceedForcedEpochs } from "./lapsed-epochs.ts"
-import { couldCompete, lockedOut, strangerHeard } from "./locked-out.ts"
+import { couldCompete, lockedOut, lockoutOf, strangerHeard } from "./locked-out.ts"
 import {
   anchorSilence,
   anchorSilenceMax,
@@ -142,7 +142,9 @@ function whyUntenable(node: ServiceState, forced: HeldForce, now: Instant): stri
   if (forced.uninformed.length > 0 && elapsed(forced.since, now) >= anchorSilenceMax)
     return `not named as off, and not answering: ${names(forced.uninformed)}`
   const deaf = lockedOut(node, forced.force.off, now)
-  return couldCompete(node, deaf) ? `running with another ring key: ${names(deaf)}` : strangerHeard(node, now)
+  return couldCompete(node, deaf)
+    ? `${lockoutOf(node, deaf, now).cause}: ${names(deaf)}`
+    : strangerHeard(node, now)
 }
 
 /**

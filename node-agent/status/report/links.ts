@@ -128,17 +128,18 @@ export interface PathFaults {
   readonly drops_large_frames?: readonly number[]
   /** The peer is not heard, and datagrams in its name have another ring key (SPEC LN15). */
   readonly other_ring_key?: true
+  /** The peer is not heard, and knows a later start of this node than this node's record does (SPEC K4). */
+  readonly knows_later_start?: true
 }
 
 /** A peer that does not hear this node sends it a hello every two seconds. */
-const otherKeyShownFor = millis(5_000)
+const helloShownFor = millis(5_000)
 
 function pathFaults(node: NodeState, peer: Peer, isHeard: boolean, now: Instant): PathFaults {
-  const { links = [], otherKeyAt } = node.links.peers.get(peer.node.id) ?? {}
-  if (!isHeard)
-    return otherKeyAt !== undefined && elapsed(otherKeyAt, now) < otherKeyShownFor
-      ? { other_ring_key: true }
-      : {}
+  const { links = [], otherKeyAt, rejectedAt } = node.links.peers.get(peer.node.id) ?? {}
+  const isRecent = (at: Instant | undefined): boolean => at !== undefined && elapsed(at, now) < helloShownFor
+  if (!isHeard && isRecent(rejectedAt)) return { knows_later_start: true }
+  if (!isHeard) return isRecent(otherKeyAt) ? { other_ring_key: true } : {}
   const dropping = links.flatMap((link, index) =>
     dropsLargeFrames(link) && link.level !== "down" ? index + 1 : [],
   )

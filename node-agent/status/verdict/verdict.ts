@@ -113,6 +113,9 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
     const added = status.rights.voice.outdated_by
     // All other faults follow from the old file, and their advice would mislead.
     if (added !== undefined) return noRights(problemOf({ code: "added-node-heard", ...added }, from))
+    const rejecting = status.peers.find((peer) => peer.knows_later_start === true)
+    if (rejecting !== undefined)
+      return noRights(problemOf({ code: "record-outdated", peer: rejecting.name }, from))
     // The refusal is listed as a separate fault, with the right advice.
     const { reason } = status.witness
     const isRefused = ["refused:counter-not-rising", "node-runs-elsewhere", "restored"].includes(reason ?? "")

@@ -38,6 +38,7 @@ const cases: { readonly [Code in ProblemCode]: Case<Code> } = {
   "start-held": ["node-down n1 own", { hold: { kind: "other-machine", detail: "machine id" } }],
   "seems-removed": ["witness-unreachable n1 own", {}],
   "added-node-heard": ["voice-lost north", { id: 2, version: 3 }],
+  "record-outdated": ["voice-lost north", { peer: "n2" }],
   "no-ring": ["- n1 own", { membership: "gather" }],
   "no-quorum": ["voice-lost north", {}],
   "quorum-forced": ["quorum-forced north", { off: ["n3"], isHere: true, mayRunTwice: false }],

@@ -43,6 +43,15 @@ export const quorumProblems = {
       "This machine was probably restored from before that node joined. Stop the agent, copy cluster.toml from that node, delete state.json, and start the agent. If that node no longer belongs to the cluster, stop its agent instead, and restart the agent here.",
     paging: pages("voice-lost", thisSite),
   }),
+  "record-outdated": entry<{ peer: string }>({
+    means: "Another node knows a later start of this node than its `state.json` does.",
+    severity: "outage",
+    text: ({ peer }, from) =>
+      `${from.node} may not run services, because its state.json is outdated: ${peer} is running, and remembers a later start`,
+    fix: () =>
+      "This machine was probably restored from a backup, or copied. Make sure that no other copy of it runs. Then stop the agent, copy cluster.toml from a running node, delete state.json, and start the agent.",
+    paging: pages("voice-lost", thisSite),
+  }),
   "no-ring": entry<{ membership: string }>({
     means: "The node is forming or leaving a ring.",
     severity: "outage",
