@@ -107,13 +107,14 @@ function outlivesOtherNode(world: World): string | undefined {
 /** n1 acts while it hears nobody, which nothing can prevent. */
 function getsNetworkLate(world: World): string | undefined {
   world.tolerate(() => true)
-  world.cut(1, 2)
+  const owner = `${world.active(ledger)}`
+  for (const { id } of world.core(2).config.nodes.slice(1)) world.cut(1, id)
   world.start(1)
   if (!world.runUntil(() => runsOnFirst(world), 30_000)) return "n1 did not start the service"
   world.heal()
   world.cut(1, "@witness")
   world.run(10_000)
-  return `${world.active(ledger)}` === "2" ? undefined : `the service runs on ${world.active(ledger)}`
+  return `${world.active(ledger)}` === owner ? undefined : `the service runs on ${world.active(ledger)}`
 }
 
 /** The cluster has removed n1, so no node calls it, and the witness refuses it. */
@@ -161,6 +162,10 @@ export const restoreSchedules = {
   "first-node-reverted-no-quorum": { layout, play: () => meetsNodeWithoutQuorum(reverted(usual)) },
   "first-node-reverted-silence": { layout, play: () => outlivesOtherNode(reverted(usual)) },
   "first-node-reverted-cut": { layout, play: () => getsNetworkLate(reverted(usual)) },
+  "first-node-reverted-files-cut": {
+    layout,
+    play: () => getsNetworkLate(reverted({ ...usual, grownBy: "files" })),
+  },
   "first-pair-reverted": { layout, play: () => pairReturns(1, 10_000) },
   "first-node-removed": { layout, play: () => bootsAfterRemoval(reverted(usual)) },
   "first-node-removed-witness-lost": { layout, play: () => bootsAfterRemoval(reverted(usual), true) },
@@ -214,7 +219,7 @@ export const restoreMutations: readonly Mutation[] = [
     "added-node-too-late",
     "[LC32] a node that has acted yields to one with quorum",
     [rules, "(isCompeting || isNewer)", "isNewer"],
-    "first-node-reverted-cut",
+    "first-node-reverted-files-cut",
   ),
   without(
     "added-node-ignored-by-majority",
