@@ -128,9 +128,11 @@ export class RoleCheck {
     const isHolding = (): boolean => isPromoting() || this.#instance.guard.isWaiting
     const found = role === "replica" ? await this.#findReplica() : await this.#findPrimary(isHolding)
     if (found.kind === "failed") return found
+    // Asked first, so that the note ends only after the role has got its rights in a new database.
+    const catalogs = await noteOnCatalogs(this.#instance, role)
     // A promotion writes the role itself.
     if (role === "primary" && !isPromoting()) await this.#instance.housekeeping.keepRole()
-    this.#instance.notes.set("catalogs", await noteOnCatalogs(this.#instance, role))
+    this.#instance.notes.set("catalogs", catalogs)
     this.#instance.notes.set(promotionsBlocked, await noteOnPrepared(this.#instance, role))
     this.#instance.notes.set("wal-senders", await noteOnFreeSenders(this.#instance, role))
     await this.#checkNewConnection(role)

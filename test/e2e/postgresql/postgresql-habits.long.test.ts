@@ -3,9 +3,10 @@
 import { execFileSync } from "node:child_process"
 import { connect as connectSocket, type Socket } from "node:net"
 import { setTimeout as sleep } from "node:timers/promises"
-import { expect, it, onTestFinished } from "vitest"
+import { expect, it, onTestFinished, vi } from "vitest"
 import { promotionsBlocked } from "../../../node-agent/core/step/replica.ts"
 import type { Note } from "../../../node-agent/resources/notes.ts"
+import { Housekeeping } from "../../../node-agent/resources/postgresql/adoption/housekeeping.ts"
 import { signal } from "../../support/driver-context.ts"
 import { a1, a2, clientOf, count, first, formPair, patiently, second } from "../../support/postgresql/pair.ts"
 import { connect, programs, type Server } from "../../support/postgresql/servers.ts"
@@ -169,6 +170,24 @@ it.each([
   await expect.poll(() => noteOf(a2, "primary", "catalogs"), patiently).toBeUndefined()
   await a1.join(a2, second)
   await a2.resource.waitFor([a1.peer(second)], 0, signal)
+})
+
+it("[PG29] a new database postgres is reported until standbys have their rights in it", async () => {
+  await formPair()
+  await run(a1, "template1", "DROP DATABASE postgres WITH (FORCE)")
+  const { fix = "" } = (await noteOf(a1, "primary", "catalogs")) ?? {}
+  await run(a1, "template1", fix)
+  // The check is so slow that the agent's session moves from template1 to postgres in the middle of it.
+  const { keepRole } = Housekeeping.prototype
+  const slow = vi.spyOn(Housekeeping.prototype, "keepRole")
+  onTestFinished(() => slow.mockRestore())
+  slow.mockImplementationOnce(async function (this: Housekeeping) {
+    await keepRole.call(this)
+    await sleep(2_200)
+  })
+  await expect.poll(() => noteOf(a1, "primary", "catalogs"), patiently).toBeUndefined()
+  const right = "SELECT has_function_privilege('quorumbeat', 'pg_read_binary_file(text)', 'EXECUTE')"
+  expect(await a1.ask(right)).toEqual(["t"])
 })
 
 /** Logins that never send their password. Each holds a connection slot, even a reserved one. */
