@@ -92,8 +92,6 @@ export default defineConfig({
           // Minutes of virtual time, on a machine that may be busy. A long run has up to fifteen times the seeds.
           testTimeout: isLongRun ? 3_600_000 : 300_000,
           execArgv: [
-            // The simulator runs a tenth faster with Node's own code in large pages, where the kernel has them.
-            "--use-largepages=silent",
             // No core is idle, so V8's background threads take their time from other tests.
             "--single-threaded-gc",
             "--min-semi-space-size=32",

@@ -96,7 +96,7 @@ function bundleAgent(
     ...layout,
     entryPoints,
     platform: "node",
-    target: "node24",
+    target: "node26",
     // V8 needs twice the memory for a string with other characters.
     charset: "ascii",
     // Inlines constants and the functions that only brand a value, which V8 would call until it has optimized

@@ -1,10 +1,10 @@
-// Exits if Node is older than 24, which cannot run the TypeScript sources directly.
+// Exits if Node is older than the release that the program is built and tested for.
 //
 // Plain JavaScript, because an old Node must be able to read it. The installed program and every npm script
 // run this file first: npm puts the pinned Node (optionalDependencies) on the PATH only where that package
 // was installed.
 
-const oldest = 24
+const oldest = 26
 
 if (Number(process.versions.node.split(".")[0]) < oldest) {
   console.error(

@@ -59,6 +59,7 @@ import { witnessMetrics } from "./http/metrics.ts"
 import { allowOrigins } from "./http/origins.ts"
 import { moveCluster, placeForRegistration } from "./http/placement.ts"
 import { answerPost } from "./http/posts.ts"
+import { queryOf } from "./http/query.ts"
 import { RateLimiter, requestLimit } from "./http/rate-limit.ts"
 import { scrapeObject } from "./http/scrape.ts"
 import { readWitnessKeys, signKeys } from "./http/signing.ts"
@@ -97,7 +98,7 @@ app.get("/v1/witness/clusters", async (context) => {
   if (operator.kind === "error") return refusal(operator.error)
   const keys = await readWitnessKeys(context.env)
   if (keys.kind === "error") return refusal(keys.error)
-  const page = pageOf(context.req.query(), clustersPerPageMax, clustersPerPageMax)
+  const page = pageOf(queryOf(context.req), clustersPerPageMax, clustersPerPageMax)
   return context.json(await describeKeyUse(context.env, keys.value, page))
 })
 
@@ -200,7 +201,7 @@ for (const { method, path, scope, body: expected, command } of apiRoutes) {
       if (!reaches(context.get("scope"), scope)) return refusal("scope-too-small", `it needs scope ${scope}`)
       const body = await readApiBody(context.req.raw, expected)
       if (body.kind === "error") return refusal(body.error.reason, body.error.detail)
-      const request = { path: context.req.param(), query: context.req.query(), body: body.value }
+      const request = { path: context.req.param(), query: queryOf(context.req), body: body.value }
       const { cluster = "" } = request.path
       const answer = await runCommand(context.env, cluster, command(request), context.get("name"))
       if (answer === undefined) return refusal("unknown-cluster")
@@ -222,7 +223,7 @@ app.put("/v1/clusters/:cluster", async (context) => {
   if (parsed.kind === "error") return refusal("configuration-malformed", parsed.error.detail)
   const claim = invitation === undefined ? undefined : await claimInvitation(context.env, cluster, invitation)
   if (claim?.kind === "error") return refusal(claim.error.reason, claim.error.detail)
-  const place = await placeForRegistration(context.env, cluster, context.req.query(), nearOf(context))
+  const place = await placeForRegistration(context.env, cluster, queryOf(context.req), nearOf(context))
   if (place.kind === "error") return refusal(place.error.reason, place.error.detail)
   const by = claim?.value ?? context.get("name")
   const answer = await register(context.env, { cluster, place: place.value, text: body.value }, by)
@@ -262,7 +263,7 @@ app.get("/v1/clusters/:cluster", async (context) => {
 })
 
 app.get("/v1/clusters/:cluster/events", async (context) => {
-  const page = pageOf(context.req.query(), eventsPerPageMax)
+  const page = pageOf(queryOf(context.req), eventsPerPageMax)
   const described = await askCluster(
     context.env,
     context.req.param("cluster"),
@@ -274,7 +275,7 @@ app.get("/v1/clusters/:cluster/events", async (context) => {
 app.post("/v1/clusters/:cluster/move", async (context) => {
   const cluster = context.req.param("cluster")
   if (!reaches(context.get("scope"), "admin")) return refusal("scope-too-small", "it needs scope admin")
-  const moving = moveCluster(context.env, cluster, context.req.query(), nearOf(context))
+  const moving = moveCluster(context.env, cluster, queryOf(context.req), nearOf(context))
   // Cloudflare cancels a request when its client disconnects, and a half-finished move leaves no witness.
   context.executionCtx.waitUntil(Promise.allSettled([moving]))
   const moved = await moving

@@ -44,6 +44,6 @@ written, or COMMAND was not found; 2 usage error.`,
 
 /** Replaces this process with the command, so signals and exit status pass through. Does not return. */
 function become(program: string, line: readonly string[]): never {
-  if (process.execve === undefined) throw failure("this Node has no process.execve; use Node 24 or newer")
+  if (process.execve === undefined) throw failure("this Node has no process.execve; use Node 26 or newer")
   return process.execve(program, line, process.env)
 }

@@ -45,7 +45,7 @@ export async function buildDebianPackage(options: DebianOptions): Promise<string
 
 function relations(name: Package["name"], version: string): string {
   return name === "quorumbeat"
-    ? `Depends: libc6 (>= 2.28), libgcc-s1, libstdc++6 (>= 8)
+    ? `Depends: libatomic1, libc6 (>= 2.28), libgcc-s1, libstdc++6 (>= 8)
 Recommends: nftables
 Suggests: bind9-dnsutils, fence-agents, resource-agents`
     : `Depends: quorumbeat (= ${version}), libc6 (>= 2.28), openssl, systemd | systemd-sysusers

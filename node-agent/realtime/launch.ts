@@ -83,7 +83,7 @@ export function becomeRealtime(launch: Launch, environment = process.env): never
   const flags = realtimeFlags(launch.config.profile)
   const command = [process.execPath, ...flags, script, realtimeSubcommand, path]
   if (process.execve === undefined)
-    throw new LaunchFailure("this Node has no process.execve; use Node 24 or newer")
+    throw new LaunchFailure("this Node has no process.execve; use Node 26 or newer")
   return process.execve(process.execPath, command, environment)
 }
 

@@ -103,7 +103,7 @@ function fallingEpochs(rights: readonly Right[], uncertainty: number): readonly 
     let behind = 0
     for (const right of sorted) {
       // The intervals that certainly started before this one.
-      for (let next = sorted[behind]; next !== undefined && next.from < right.from - uncertainty; ) {
+      for (let next = sorted[behind]; next !== undefined && next.from < right.from - uncertainty;) {
         if (highest === undefined || compareEpochs(next.epoch, highest.epoch) > 0) highest = next
         behind += 1
         next = sorted[behind]

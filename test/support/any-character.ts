@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 
 /**
  * A unit for `fc.string`: any character of Unicode. fast-check's own units `binary` and `grapheme` begin with a table of all of

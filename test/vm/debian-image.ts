@@ -23,7 +23,7 @@ import { fetchKernel, fetchPackages, type Image, kernelFile, packFolder } from "
 const wanted = ["systemd", "dpkg", "init-system-helpers", "coreutils", "dash", "sed", "grep", "util-linux"]
 /** Essential packages, which no package declares as a dependency. */
 const essential = ["perl-base", "libc-bin", "diffutils"]
-const libraries = ["libc6", "libstdc++6", "libgcc-s1"]
+const libraries = ["libatomic1", "libc6", "libstdc++6", "libgcc-s1"]
 export const basePackages = [...wanted, ...essential, ...libraries]
 
 const scenario = `[Unit]

@@ -35,7 +35,7 @@ export function smallRuntimes({ directory }: Workplace): { readonly node: string
  * generator finds in this machine's C and C++ libraries. Returns its path.
  */
 export function baseSystemRpm({ directory }: Workplace): string {
-  const find = "ldconfig -p | grep -oE '/.*/(libc.so.6|libgcc_s.so.1|libstdc\\+\\+.so.6)$'"
+  const find = "ldconfig -p | grep -oE '/.*/(libatomic.so.1|libc.so.6|libgcc_s.so.1|libstdc\\+\\+.so.6)$'"
   const libraries = execFileSync("sh", ["-c", `${find} | /usr/lib/rpm/elfdeps --provides`], {
     encoding: "utf8",
   })

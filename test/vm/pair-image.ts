@@ -11,7 +11,17 @@ import { fetchKernel, type Image, installWithDependencies, kernelFile } from "./
 
 const wanted = [
   ...["bash", "coreutils", "dash", "sed", "grep", "mawk", "util-linux", "mount", "procps", "psmisc", "kmod"],
-  ...["debianutils", "e2fsprogs", "iproute2", "nftables", "libc-bin", "libc6", "libstdc++6", "libgcc-s1"],
+  ...[
+    "debianutils",
+    "e2fsprogs",
+    "iproute2",
+    "nftables",
+    "libc-bin",
+    "libc6",
+    "libatomic1",
+    "libstdc++6",
+    "libgcc-s1",
+  ],
 ]
 
 /** Links that the installation of the packages makes. */

@@ -168,7 +168,7 @@ describe("rules", () => {
     }
     const subjects: string[] = []
     let pages = 0
-    for (let next: string | undefined = ""; next !== undefined; ) {
+    for (let next: string | undefined = ""; next !== undefined;) {
       const page: Page = await cluster.ask("GET", `/alerts/events?limit=2&after=${encodeURIComponent(next)}`)
       pages += 1
       subjects.push(...page.events.map(({ subject }) => subject))

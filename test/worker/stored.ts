@@ -1,5 +1,6 @@
 /** Reads and replaces what an object has in storage. */
 import { runInDurableObject } from "cloudflare:test"
+import { finishBackgroundWork } from "./background.ts"
 import type { TestCluster } from "./witness-client.ts"
 
 const tables = [
@@ -8,7 +9,8 @@ const tables = [
 ]
 
 /** Every row of every table, and the alarm. If two dumps are equal, nothing was written in between. */
-export function dump({ stub }: TestCluster): Promise<object> {
+export async function dump({ stub }: TestCluster): Promise<object> {
+  await finishBackgroundWork(stub)
   return runInDurableObject(stub, async (_instance, { storage }) => {
     const rows = tables.map((table) => [table, storage.sql.exec(`SELECT * FROM ${table}`).toArray()] as const)
     return { ...Object.fromEntries(rows), alarm: await storage.getAlarm() }

@@ -50,7 +50,7 @@ export class VirtualTime {
 
   /** Advances the time in steps, in which everything that is due happens. */
   async run(milliseconds: number, stepMs = 250): Promise<void> {
-    for (const end = Date.now() + milliseconds; Date.now() < end; ) {
+    for (const end = Date.now() + milliseconds; Date.now() < end;) {
       vi.setSystemTime(Date.now() + Math.min(stepMs, end - Date.now()))
       await this.#fireAlarm()
       await real.wait(settleMs)

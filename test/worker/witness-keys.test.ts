@@ -59,7 +59,7 @@ interface Use {
 async function keyUse(cluster: TestCluster, secrets = changing): Promise<Use | undefined> {
   const headers = { authorization: `Bearer ${operatorCredential}` }
   const clusters: Use[] = []
-  for (let after: string | undefined = ""; after !== undefined; ) {
+  for (let after: string | undefined = ""; after !== undefined;) {
     const answer = await send(`/v1/witness/clusters?limit=1&after=${after}`, { headers }, secrets)
     expect(answer.status).toBe(200)
     const page: { clusters: Use[]; next?: string } = await answer.json()

@@ -47,7 +47,7 @@ async function readBodyStart(response: Response): Promise<string> {
   const reader = response.body.getReader()
   const decoder = new TextDecoder()
   let text = ""
-  for (let bytes = 0; bytes < answerBytesMax; ) {
+  for (let bytes = 0; bytes < answerBytesMax;) {
     const { done, value } = await reader.read()
     if (done) return text + decoder.decode()
     bytes += value.length

@@ -144,7 +144,7 @@ export class AlertService {
    */
   async work(expire: () => void): Promise<void> {
     const from = readClock()
-    for (let requests = 0; ; ) {
+    for (let requests = 0; ;) {
       expire()
       this.#advance()
       requests += this.#outbox.start(requestsPerRun - requests)

@@ -198,7 +198,8 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     await (this.#store.known?.revision === known.revision ? this.#alarm.keepOrRefuse() : this.#alarm.keep())
     await this.#copyAccess("keepInBackground", revoked)
     // A keepalive changes nothing, and no answer waits for the registry.
-    if (!shedding && this.#store.known?.revision !== known.revision) void this.#copyDigest(undefined)
+    if (!shedding && this.#store.known?.revision !== known.revision)
+      this.ctx.waitUntil(this.#copyDigest(undefined))
     const refusedNodes = known.configuration.nodes.filter((each) => revoked.includes(each.public_key))
     const refused = refusedNodes.length === 0 ? undefined : refusedNodes.map(({ node }) => node)
     const next = outcomes.values()

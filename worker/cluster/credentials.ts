@@ -15,8 +15,7 @@ import type { Invitation } from "./invitations.ts"
 import { type Credential, expiryReports, nextExpiryReport, revocationEvents } from "./watch/credentials.ts"
 
 export type Authorization =
-  | { readonly kind: "granted"; readonly scope: Scope; readonly name: string }
-  | { readonly kind: "refused" }
+  { readonly kind: "granted"; readonly scope: Scope; readonly name: string } | { readonly kind: "refused" }
 
 const secretBytes = 32
 /** Expired credentials do not count. They stay in the list until their room is needed. */

@@ -27,7 +27,7 @@ export async function visitClusters(
 ): Promise<void> {
   const registry = registryOf(environment)
   const from = readClock()
-  for (let isMore = true; isMore; ) {
+  for (let isMore = true; isMore;) {
     const overdue: readonly OverdueCluster[] = await registry.overdueClusters(calledAtOnce)
     const meters: Record<string, Meter> = {}
     const listed: string[] = []

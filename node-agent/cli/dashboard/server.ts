@@ -59,7 +59,7 @@ export function createDashboard(options: DashboardOptions): Server {
 }
 
 function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
-  const app = new Hono<{ Bindings: Connection; Variables: { user: string } }>()
+  const app = new Hono<{ Bindings: Connection; Variables: { user: string } }>({ strict: false })
 
   app.get("/assets/:name", (context) => asset(assets, context.req.param("name")))
 

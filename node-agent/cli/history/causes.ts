@@ -75,7 +75,7 @@ export function causesFirst<Line extends Placed>(sorted: readonly Line[]): reado
   // A cause explains one effect of each name, so a second move cannot claim the effects of the first.
   const open = new Set<string>()
   const moved = new Map<Line, number>()
-  for (let index = 0; index < lines.length; ) {
+  for (let index = 0; index < lines.length;) {
     const line = lines[index] as Line
     const wanted = line.is.filter((name) => !open.has(name))
     const cause = (moved.get(line) ?? 0) < movesMax ? laterCause(lines, index, wanted) : undefined

@@ -70,7 +70,7 @@ export class Instances {
   ): Promise<ServiceEntry | undefined> {
     return waitingFor(what, async () => {
       const deadline = performance.now() + timeout
-      for (let since: number | undefined; performance.now() < deadline; ) {
+      for (let since: number | undefined; performance.now() < deadline;) {
         const service = await this.service()
         since = holds(service) ? (since ?? performance.now()) : undefined
         if (since !== undefined && performance.now() - since >= steady) return service
@@ -96,7 +96,7 @@ export class Instances {
     return waitingFor(`the ${kind} of ${this.name} on ${node}`, async () => {
       this.#newNotes(await this.service(), node)
       succeeded(await this.ask(node, kind))
-      for (let heardAt = performance.now(); ; ) {
+      for (let heardAt = performance.now(); ;) {
         for (const text of this.#newNotes(await this.service(), node)) print(`${node}: ${text}`)
         const answer = await this.ask(node)
         if (answer.kind === "error") {

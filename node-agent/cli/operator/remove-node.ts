@@ -287,7 +287,7 @@ async function makeInTurn(
   fence?: (refusal: Refusal) => Promise<void>,
 ): Promise<void> {
   const checksum = steps.at(-1)?.to.checksum ?? ""
-  for (let index = 0; index < steps.length; ) {
+  for (let index = 0; index < steps.length;) {
     const options = { runtimeDirectory, destroyed: [], checksum, later: steps.slice(index + 1) }
     try {
       await makeSteps(steps.slice(index, index + 1), options)

@@ -34,9 +34,7 @@ export type PreflightQuestion = v.InferOutput<(typeof preflightQuestions)[number
 
 /** `findings` answers the last part. */
 export type PreflightAnswer =
-  | UnitAnswer
-  | { readonly findings?: readonly MachineFinding[] }
-  | { readonly error: string }
+  UnitAnswer | { readonly findings?: readonly MachineFinding[] } | { readonly error: string }
 
 const names = v.array(v.string())
 const requestSchema = v.object({

@@ -25,12 +25,7 @@ export type Takeover =
  * would run the service, but clients could not reach it.
  */
 export type NotReadyCause =
-  | Unreadiness["cause"]
-  | "no-node"
-  | "placement-rule"
-  | "prerequisite"
-  | "no-fencing"
-  | "unreachable"
+  Unreadiness["cause"] | "no-node" | "placement-rule" | "prerequisite" | "no-fencing" | "unreachable"
 
 export function isUnreachable(takeover: Takeover): boolean {
   return takeover.readiness === "not-ready" && takeover.cause === "unreachable"
@@ -42,8 +37,7 @@ export function staysDown(takeover: Takeover): boolean {
 }
 
 export type WitnessPath =
-  | { readonly state: "ok" }
-  | { readonly state: "failing" | "unknown"; readonly reason: string }
+  { readonly state: "ok" } | { readonly state: "failing" | "unknown"; readonly reason: string }
 
 /** In a heartbeat, services with the same answer share an entry. They are positions in the configuration. */
 export interface StandbyEntries {

@@ -42,7 +42,7 @@ export function unpack(packed: string, most: number): readonly string[] | undefi
   const texts: string[] = []
   let fields: string[] = []
   let places: readonly number[] = []
-  for (let at = 0; at < input.length; ) {
+  for (let at = 0; at < input.length;) {
     const header = input[at++] ?? ""
     if (texts.length === most || !/^(=\d+|\d+(,\d+)*|)$/.test(header)) return undefined
     if (header.startsWith("=")) {

@@ -9,7 +9,7 @@ export function readBounded(path: string): Uint8Array {
   const descriptor = openSync(path, "r")
   try {
     const bytes = Buffer.allocUnsafe(bytesMax + 1)
-    for (let length = 0; length <= bytesMax; ) {
+    for (let length = 0; length <= bytesMax;) {
       const read = readSync(descriptor, bytes, length, bytes.length - length, null)
       if (read === 0) return bytes.subarray(0, length)
       length += read

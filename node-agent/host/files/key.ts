@@ -7,9 +7,9 @@ import {
   createHash,
   createPrivateKey,
   generateKeyPairSync,
-  type JsonWebKey,
   type KeyObject,
   randomBytes,
+  type webcrypto,
 } from "node:crypto"
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs"
 import { type FileHandle, open } from "node:fs/promises"
@@ -48,7 +48,7 @@ export async function loadNodeKey(path: string): Promise<Result<NodeKey, string>
 }
 
 function nodeKeyIn(path: string, text: string): Result<NodeKey, string> {
-  const jwk = parseJson<JsonWebKey>(meaningfulLines(text).join("\n"))
+  const jwk = parseJson<webcrypto.JsonWebKey>(meaningfulLines(text).join("\n"))
   if (!jwk)
     return err(`${path}: expected a key in JWK format (JSON); create one with \`quorumbeat keygen FILE\``)
   if (jwk.kty !== "OKP" || jwk.crv !== "Ed25519" || typeof jwk.d !== "string" || typeof jwk.x !== "string") {

@@ -78,7 +78,7 @@ async function awaitReply(
 ): Promise<Knock["outcome"]> {
   const receive = native.declare("recv", "long", ["int", "bytes", "size", "int"], wouldBlock)
   const buffer = Buffer.alloc(128)
-  for (const deadline = performance.now() + timeout; performance.now() < deadline; ) {
+  for (const deadline = performance.now() + timeout; performance.now() < deadline;) {
     await sleep(pollInterval)
     for (let count = 0; count < packetsPerPoll; count += 1) {
       // An ICMP error, which may concern another packet, makes the call fail once.

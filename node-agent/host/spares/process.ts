@@ -68,7 +68,7 @@ export async function runSpareLink(setup: SpareSetup, descriptor: number): Promi
   const reader = new MessageReader((message) => {
     if (message.kind === "frame") device?.send(message.bytes, message.slot)
   })
-  agent.on("data", (chunk) => reader.push(chunk))
+  agent.on("data", (chunk: Buffer) => reader.push(chunk))
   agent.on("error", () => process.exit(0))
   agent.on("close", () => process.exit(0))
   if (setup.kind === "disk")

@@ -1,4 +1,5 @@
 # Libraries are required by their sonames, because RHEL and SUSE name their packages differently.
+Requires: libatomic.so.1()(64bit)
 Requires: libc.so.6(GLIBC_2.28)(64bit)
 Requires: libgcc_s.so.1()(64bit)
 Requires: libstdc++.so.6(GLIBCXX_3.4.21)(64bit)

@@ -12,8 +12,7 @@ export interface CorosyncRing {
 }
 
 export type TieBreaker =
-  | { readonly kind: "lowest" | "highest" }
-  | { readonly kind: "node"; readonly node: number }
+  { readonly kind: "lowest" | "highest" } | { readonly kind: "node"; readonly node: number }
 
 export interface NodeEntry {
   readonly node: number

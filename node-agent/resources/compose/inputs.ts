@@ -1,7 +1,6 @@
 /** The paths of the host that a stack uses, and a checksum of what must be equal on all nodes (SPEC CT8). */
 import { readdir, readFile, realpath, stat } from "node:fs/promises"
 import { basename, dirname, join } from "node:path"
-import { load } from "js-yaml"
 import * as v from "valibot"
 import { canonicalJson } from "../../../protocol/canonical.ts"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
@@ -11,6 +10,7 @@ import { mirrorsIn } from "../directory/mirror-of.ts"
 import { isWithin, outermost, sharedMounts } from "../systemd/data/paths.ts"
 import type { Reading } from "./reading.ts"
 import { pathOf } from "./stack.ts"
+import { documentsIn } from "./yaml.ts"
 
 export interface Inputs {
   /** The writable bind mounts that are no files, and the named volumes. Some may not exist yet. */
@@ -128,10 +128,11 @@ const referringSchema = v.object({
 async function filesNamedIn(file: string): Promise<readonly string[]> {
   // Compose's own tags, such as `!reset`, do not change which files are read.
   const text = (await readFile(file, "utf8")).replaceAll(/(?<=\s)!(reset|override)\b/g, "")
-  const found = tryOr(() => v.parse(referringSchema, load(text)), undefined)
-  const services = Object.values(found?.services ?? {})
+  const documents = tryOr(() => v.parse(v.array(v.nullable(referringSchema, {})), documentsIn(text)), [])
+  const services = documents.flatMap((document) => Object.values(document.services))
   return [
-    ...[found?.include ?? [], ...services.map(({ env_file }) => env_file)].flat(),
+    ...documents.flatMap(({ include }) => include),
+    ...services.flatMap(({ env_file }) => env_file),
     ...services.flatMap((service) => (typeof service.extends === "object" && service.extends.file) || []),
   ]
     .flatMap((each) => (typeof each === "string" ? each : each.path))

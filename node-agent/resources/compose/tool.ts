@@ -1,13 +1,12 @@
 /** The program that reads a Compose file: `docker compose`, `docker-compose` or `podman-compose`. */
-/// <reference path="./js-yaml.d.ts" />
 import { existsSync } from "node:fs"
 import { mkdtemp, rm, writeFile } from "node:fs/promises"
 import { tmpdir } from "node:os"
 import { basename, dirname, join } from "node:path"
-import { load } from "js-yaml"
 import type { Answer } from "../../host/programs/query.ts"
 import type { ComposeResource } from "./description.ts"
 import { type Engine, isInstalled } from "./engine.ts"
+import { documentsIn } from "./yaml.ts"
 
 export interface Tool {
   readonly words: readonly string[]
@@ -52,7 +51,7 @@ export function upCommand({ engine, project, file }: ComposeResource): string {
 export async function resolvedBy(tool: Tool, engine: Engine, project?: string): Promise<unknown> {
   const answer = await engine.ask([...toolWords(tool, project), "config"], tool.directory)
   if (answer.stderr.includes("invalid choice: 'config'")) return await mergedBy(tool, engine, project)
-  return load(outputOf(tool, answer))
+  return documentsIn(outputOf(tool, answer))[0]
 }
 
 function outputOf({ words, files }: Tool, { status, stdout, stderr }: Answer): string {

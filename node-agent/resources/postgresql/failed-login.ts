@@ -10,13 +10,7 @@
  * - `unreachable`: it does not listen, or has closed the connection without a reason.
  */
 export type LoginFailure =
-  | "crowded"
-  | "closed"
-  | "forbidden"
-  | "refused"
-  | "locked"
-  | "unanswered"
-  | "unreachable"
+  "crowded" | "closed" | "forbidden" | "refused" | "locked" | "unanswered" | "unreachable"
 
 /** The agent's own message, in place of libpq's. */
 export const lockedLogin = "its login waits for a lock on a catalog"

@@ -165,7 +165,7 @@ function awaitedStops(): readonly string[] {
 async function nextToStop(names: readonly string[]): Promise<readonly string[]> {
   const units: Unit[] = []
   const seen = [agentUnit, barrier]
-  for (let more = names; more.length > 0; ) {
+  for (let more = names; more.length > 0;) {
     const unseen = more.filter((name) => !seen.includes(name))
     seen.push(...unseen)
     const shown = await showUnits(systemctl, unseen)

@@ -35,10 +35,7 @@ export type CertificateFault =
   | "certificate-wrong-name"
 
 export type EdgeFault =
-  | "cloudflare-quota"
-  | "cloudflare-access"
-  | "cloudflare-challenge"
-  | "cloudflare-blocked"
+  "cloudflare-quota" | "cloudflare-access" | "cloudflare-challenge" | "cloudflare-blocked"
 
 /** Why a reply is rejected. Each reason appears as a word in logs and status. */
 export type ReplyFault =

@@ -27,9 +27,19 @@ it("the program runs on the Node in it, and calls the C library", () => {
   const program = join(debian.contents, "usr/lib/quorumbeat")
   const run = (...parameters: readonly string[]): string =>
     execFileSync(join(program, "quorumbeat-node"), parameters, { cwd: program, encoding: "utf8", env: {} })
-  expect(run("quorumbeat.js", "version")).toMatch(/^quorumbeat .* \(Node 24\./)
+  expect(run("quorumbeat.js", "version")).toMatch(/^quorumbeat .* \(Node 26\./)
   const call = `import("koffi").then(({ default: koffi }) => console.log(koffi.load("libc.so.6").func("int getpid()")() === process.pid))`
   expect(run("--input-type=module", "-e", call)).toBe("true\n")
+})
+
+it("it depends on the package of each library that its Node loads", () => {
+  const output = (program: string, ...parameters: readonly string[]): string =>
+    execFileSync(program, parameters, { encoding: "utf8" })
+  const loaded = output("ldd", join(debian.contents, "usr/lib/quorumbeat/quorumbeat-node"))
+  const patterns = [...loaded.matchAll(/=> \S*(\/[^/\s]+\/[^/\s]+) /g)].map(([, path]) => `*${path}`)
+  const owners = new Set(output("dpkg-query", "--search", ...patterns).match(/^[^\s:]+(?=:)/gm))
+  const depends = output("dpkg-deb", "--field", debian.file, "Depends").match(/lib[^\s,]+/g)
+  expect(new Set(depends)).toEqual(owners)
 })
 
 it("it has the Worker that `witness deploy` uploads, and neither npm nor workerd", () => {

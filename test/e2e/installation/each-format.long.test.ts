@@ -77,7 +77,7 @@ it.each(Object.entries(formats))("%s: nginx fails over", { timeout }, async (_, 
   nameThePages(containers.all)
   for (const node of containers.all) {
     await node.must(install)
-    expect(await node.must("quorumbeat version")).toContain(`quorumbeat ${version} (Node 24.`)
+    expect(await node.must("quorumbeat version")).toContain(`quorumbeat ${version} (Node 26.`)
   }
   const steps = stepsOf("## nginx with failover").filter(({ command }) => !command.startsWith("apt "))
   await new ReadmeWalk(containers).follow(steps)

@@ -105,7 +105,7 @@ function editJson<Content>(file: string, change: (content: Content) => Content):
   writeFileSync(file, JSON.stringify(change(JSON.parse(readFileSync(file, "utf8"))), undefined, 2))
 }
 
-const expectedVersion = new RegExp(`^quorumbeat ${packageJson.version.replaceAll(".", "\\.")} \\(Node 24\\.`)
+const expectedVersion = new RegExp(`^quorumbeat ${packageJson.version.replaceAll(".", "\\.")} \\(Node 26\\.`)
 
 describe("npm install -g of a git URL", () => {
   const program = join(folder("global"), "bin/quorumbeat")

@@ -83,7 +83,7 @@ class Cluster {
   }
 
   run(time: number): void {
-    for (const end = this.world.now + time; this.world.now < end; ) {
+    for (const end = this.world.now + time; this.world.now < end;) {
       this.world.run(tick)
       const { owner: node, world } = this
       if (node === undefined) {
@@ -234,7 +234,7 @@ export function runBurst(layout: LayoutName, file: Plain, seed: number): Burst {
   }
   cluster.run(last - world.now)
   const offBefore = cluster.off
-  for (let quiet = 0; quiet < settled && world.now < last + giveUp; ) {
+  for (let quiet = 0; quiet < settled && world.now < last + giveUp;) {
     cluster.run(tick)
     quiet = cluster.owner === undefined ? 0 : quiet + tick
   }

@@ -79,7 +79,7 @@ function recover(world: World, inSync: number, bound: number): string | undefine
   const instances = [...hosts.keys()].map((id) => replicas.instance(id, ledger))
   for (const each of instances) Object.assign(each, { failsAt: undefined, speed: Number.POSITIVE_INFINITY })
   for (const { id, node } of hosts.values()) if (node === undefined) world.start(id)
-  for (const from = world.now; world.now - from < bound && world.violations.length === 0; ) {
+  for (const from = world.now; world.now - from < bound && world.violations.length === 0;) {
     const written = takesWrites(world, 1_000) ? books.last(ledger) : undefined
     world.run(2_000)
     const isEverywhere = written !== undefined && instances.every(({ data }) => contains(data, written))

@@ -28,7 +28,7 @@ function isWhole(at: World): boolean {
 
 /** Polls every 20 ms, because checking this many nodes and services takes longer than most of their steps. */
 function becomesWhole(at: World, limit: number): boolean {
-  for (const end = at.now + limit; at.now < end && !isWhole(at); ) at.run(20)
+  for (const end = at.now + limit; at.now < end && !isWhole(at);) at.run(20)
   return isWhole(at)
 }
 

@@ -2,7 +2,7 @@
  * [A6] Incidents end when their causes do, and not before, whatever happens to the nodes that report them. The
  * histories are generated: nodes and their paths to the witness and to each other fail and come back.
  */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { nodeId } from "../../../protocol/units.ts"
 import { calmVotes } from "../../support/calm.ts"
@@ -110,8 +110,8 @@ class History {
   }
 }
 
-test("[A6] when the cluster is healthy again, no incident remains open; none is resolved while its cause lasts", () => {
-  fc.assert(
+test("[A6] when the cluster is healthy again, no incident remains open; none is resolved while its cause lasts", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 1, maxLength: 10 }), (steps) => {
       const history = new History()
       for (const each of steps) history.apply(each)

@@ -1,5 +1,5 @@
 /** The outlook in the status comes true: the failure is caused in virtual time, and the outcome is compared. */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { forecastTable } from "../../../node-agent/cli/status/forecast-table.ts"
 import { headline } from "../../../node-agent/cli/status/headline.ts"
@@ -120,7 +120,7 @@ const clusters = fc.integer({ min: 3, max: 5 }).chain((size) => {
   })
 })
 
-test("every outlook of a drawn cluster comes true when the node is lost", () => {
+test("every outlook of a drawn cluster comes true when the node is lost", async () => {
   const outcomes = new Set<boolean>()
   const property = fc.property(clusters, ({ size, services, standby, pick }) => {
     const listed = Object.entries(services).map(([name, more]) => service(name, { ...selfLease, ...more }))
@@ -136,7 +136,7 @@ test("every outlook of a drawn cluster comes true when the node is lost", () => 
     expect(forecast).toEqual(actual)
     for (const { stops } of actual) outcomes.add(stops)
   })
-  fc.assert(property, { seed: 1, numRuns: 50 })
+  await fc.assert(property, { seed: 1, numRuns: 50 })
   expect(outcomes).toEqual(new Set([true, false]))
 })
 

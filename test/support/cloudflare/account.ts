@@ -90,7 +90,7 @@ export class MockAccount {
       this.subdomain ? success({ subdomain: this.subdomain }) : refusal(10007, "No subdomain.", 404),
     )
     api.put("/subdomain", async ({ req }) => {
-      this.subdomain = (await req.json()).subdomain
+      this.subdomain = (await req.json<{ subdomain: string }>()).subdomain
       return success({ subdomain: this.subdomain })
     })
     api.get("/scripts", () =>

@@ -55,7 +55,7 @@ export class Connection {
       const body = Buffer.from(fields.join("\0"))
       this.#socket.write(Buffer.concat([number(8 + body.length), number(protocolVersion), body]))
     })
-    this.#socket.on("data", (bytes) => this.#read(bytes))
+    this.#socket.on("data", (bytes: Buffer) => this.#read(bytes))
     this.#socket.on("error", () => undefined)
     this.#socket.on("close", () => this.#end())
   }

@@ -82,3 +82,10 @@ it("the server stops asking the agent for live views when the browser has gone",
     { timeout: 10_000 },
   )
 })
+
+it("a path may end with a slash", async () => {
+  const { origin, cookie } = await dashboard()
+  const response = await fetch(`${origin}/live/?page=overview`, { headers: { cookie } })
+  expect(response.headers.get("content-type")).toContain("text/event-stream")
+  await response.body?.cancel()
+})

@@ -23,17 +23,17 @@ describe("the program's entry", () => {
     return { status, stdout, stderr }
   }
 
-  it.each(["18.20.4", "20.20.2", "22.21.0"])("refuses Node %s in one line", (version) => {
+  it.each(["18.20.4", "20.20.2", "22.21.0", "24.21.0"])("refuses Node %s in one line", (version) => {
     const { status, stdout, stderr } = runAs(version)
     expect({ status, stdout }).toEqual({ status: 1, stdout: "" })
     expect(stderr).toMatch(
-      /^quorumbeat needs Node 24 or newer, but this is [\d.]+ \(.+\): use .*`npm ci`.*\n$/,
+      /^quorumbeat needs Node 26 or newer, but this is [\d.]+ \(.+\): use .*`npm ci`.*\n$/,
     )
     expect(stderr).toContain(version)
   })
 
   it("runs with a newer one", () => {
-    expect(runAs("25.1.0")).toMatchObject({ status: 0, stdout: expect.stringMatching(/^quorumbeat \d/) })
+    expect(runAs("27.1.0")).toMatchObject({ status: 0, stdout: expect.stringMatching(/^quorumbeat \d/) })
   })
 
   it("exits silently when its reader has gone", () => {

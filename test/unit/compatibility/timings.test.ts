@@ -1,5 +1,5 @@
 /** Timings that version 0.1.0 accepted are still accepted: a cluster keeps its file when it is upgraded. */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { brokenTimingRules } from "../../../protocol/configuration/checks/timings.ts"
 import type { Timings } from "../../../protocol/configuration/cluster.ts"
@@ -44,9 +44,9 @@ const timings = fc
   })
   .map(({ profile, ...written }): Timings => ({ ...profile, ...written }))
 
-test("[T1-T15] every set of timings that version 0.1.0 accepted is accepted", () => {
+test("[T1-T15] every set of timings that version 0.1.0 accepted is accepted", async () => {
   let valid = 0
-  fc.assert(
+  await fc.assert(
     fc.property(timings, (each) => {
       if (slackBefore(each).some((slack) => slack < 0)) return
       valid += 1

@@ -13,7 +13,7 @@ const exceptions = [
   ...inFolder("node-agent/cli", "import/pacemaker/xml", "qnetd/running", "rehearse/client/answers"),
   ...inFolder("node-agent/resources", "dns/name-server", "postgresql/server", "postgresql/standby/rewinding"),
   "node-agent/resources/ocf/drbd-settings.ts",
-  ...inFolder("node-agent/resources/compose", "driver", "engine", "tool"),
+  ...inFolder("node-agent/resources/compose", "driver", "engine", "tool", "yaml"),
   ...inFolder("node-agent", "control/health-sampler", "host/witness/edge-fault"),
   ...inFolder(
     "worker",

@@ -31,7 +31,17 @@ export const systems: readonly System[] = [
   { name: "debian-testing", suite: "forky", architecture: "amd64", kernel: "linux-image-amd64" },
 ]
 
-const tools = ["nftables", "iptables", "iproute2", "kmod", "util-linux", "busybox", "libstdc++6", "openssl"]
+const tools = [
+  "nftables",
+  "iptables",
+  "iproute2",
+  "kmod",
+  "util-linux",
+  "busybox",
+  "libatomic1",
+  "libstdc++6",
+  "openssl",
+]
 /** The guest loads them on demand, as a real machine does. */
 const modules = /\/kernel\/(net\/(ipv[46]\/)?netfilter\/[^/]+|.*\/(veth|(lib)?crc32c[^/]*))\.ko/
 

@@ -126,7 +126,7 @@ export class CachedDisk {
     }
     if (command === commands.write) this.counts.writes += 1
     const parts: Buffer[] = []
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const number = Math.floor((offset + done) / blockBytes)
       const from = (offset + done) % blockBytes
       const size = Math.min(blockBytes - from, length - done)

@@ -178,7 +178,7 @@ async function post(
 function play({ cluster, clients }: Played, from: number): Promise<number> {
   vi.setSystemTime(from)
   return runInDurableObject(cluster.stub, async (_instance, state) => {
-    for (let requests = 0; ; ) {
+    for (let requests = 0; ;) {
       const next = clients.reduce((a, b) => (b.at < a.at ? b : a))
       const at = Math.min(next.at, (await state.storage.getAlarm()) ?? Infinity)
       if (at >= from + slice) return requests

@@ -7,6 +7,7 @@ import { vi } from "vitest"
 import { ClusterWitness } from "../../../worker/cluster/cluster.ts"
 import { RegistryObject } from "../../../worker/cluster/registry-object.ts"
 import { fullHistorySql } from "../../support/cluster/full-history.ts"
+import { finishBackgroundWork } from "../background.ts"
 import { environment, type TestCluster } from "../witness-client.ts"
 
 export interface Billed {
@@ -32,6 +33,7 @@ export class Platform {
   /** Counts until `vi.restoreAllMocks()`. */
   static async watch(cluster: TestCluster): Promise<Platform> {
     const platform = new Platform()
+    await finishBackgroundWork(cluster.stub)
     await runInDurableObject(cluster.stub, (_instance, { storage }) => platform.#watch(storage))
     return platform
   }
@@ -82,7 +84,10 @@ export class Platform {
   /** Evicts each object that was called. That waits for its timers and requests, so none stays awake and billed. */
   async sleep(): Promise<void> {
     for (const [name, { storage }] of this.#awake) {
-      await evictDurableObject(environment.CLUSTER.getByName(name))
+      const stub = environment.CLUSTER.getByName(name)
+      // A real object sleeps only after ten idle seconds. An eviction at once would lose its last write.
+      await finishBackgroundWork(stub)
+      await evictDurableObject(stub)
       const at = this.#alarms.get(storage)
       if (at !== undefined) this.#alarmsByObject.set(name, at)
     }

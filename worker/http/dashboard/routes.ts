@@ -13,6 +13,7 @@ import { type Child, h } from "../../portable/dashboard/element.ts"
 import { answered, html, isOwnPage, secured } from "../../portable/dashboard/responses.ts"
 import { clusterNamePattern } from "../clusters.ts"
 import { runCommand } from "../commands.ts"
+import { queryOf } from "../query.ts"
 import { clustersBody } from "./clusters.ts"
 import { commandFor, outcomeOf } from "./operations.ts"
 import { accessUserOf, cookieOf, endedCookie, isSignedOut, sessionOf, signOut } from "./session.ts"
@@ -59,7 +60,7 @@ export function createDashboard(authorize: Authorize) {
     const title = only === undefined ? "All clusters" : "Your cluster"
     const names = { title, cluster: title, seenBy: "the witness", signOut: session && "/dashboard/sign-out" }
     const frame = req.query("data") === undefined ? { ...names, navigation: [], assets } : undefined
-    const asked = { query: req.query(), frame }
+    const asked = { query: queryOf(req), frame }
     const body = isAllowed ? await clustersBody(env, session?.id, only, asked) : undefined
     if (frame === undefined) return body === undefined ? answered(401, "not signed in") : json(body)
     return body === undefined ? page(200, "Sign in", ...signInPage({})) : html(200, body)
@@ -97,7 +98,7 @@ export function createDashboard(authorize: Authorize) {
   app.get("/:cluster/data", async (context) => {
     const user = await userOf(context, authorize)
     if (user === undefined) return answered(401, "not signed in")
-    const { page: wanted, ...query } = context.req.query()
+    const { page: wanted, ...query } = queryOf(context.req)
     const known = pages.find(({ name }) => name === wanted)
     const body = known && (await pageBody(viewerOf(context, user), known.name, { query, frame: undefined }))
     if (body !== undefined) return json(body)
@@ -125,7 +126,7 @@ export function createDashboard(authorize: Authorize) {
       home: "/dashboard/",
       signOut: user.session && "/dashboard/sign-out",
     }
-    const body = await pageBody(viewerOf(context, user), known.name, { query: context.req.query(), frame })
+    const body = await pageBody(viewerOf(context, user), known.name, { query: queryOf(context.req), frame })
     return body === undefined ? missing() : html(200, body)
   })
 

@@ -77,7 +77,7 @@ type Token = string | { readonly brace: "{" | "}" } | undefined
 
 function* tokensOf(line: Line): Generator<Token> {
   const { text } = line
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const character = text[at] ?? ""
     if (text.startsWith("{{", at) || text.startsWith("{%", at) || text.startsWith("<%", at))
       throw inputFailure(line, "found a template, expected the file that it makes on a node")

@@ -54,7 +54,7 @@ export class LocalWal {
     // What is left in a recycled page can look like a record, but does not point to the one before it.
     if (next !== undefined && end > control.checkpoint && recordAt(next.previous)?.end !== end)
       next = undefined
-    for (let pausedAt = end; next !== undefined; ) {
+    for (let pausedAt = end; next !== undefined;) {
       const { begin } = next
       end = next.end
       if (end - pausedAt > chunkBytes) {

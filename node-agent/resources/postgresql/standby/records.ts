@@ -38,7 +38,7 @@ export function readRecord(pages: Pages, position: number, segmentBytes: number)
   if (length < record.headerBytes) return undefined
   let header = bytes.subarray(offset, offset + record.headerBytes)
   let checksum = -1
-  for (let done = 0; ; ) {
+  for (let done = 0; ;) {
     const next = Math.min(offset + length - done, pageBytes)
     checksum = crc32c(checksum, bytes, offset + Math.max(0, record.headerBytes - done), next)
     done += next - offset

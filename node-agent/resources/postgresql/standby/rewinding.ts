@@ -132,7 +132,7 @@ async function runRewind(
 ): Promise<void> {
   const options = [`--target-pgdata=${instance.data}`, "--progress", "--no-ensure-shutdown", ...more]
   const { command, environment } = remoteProgram(instance, source, "pg_rewind", options)
-  for (const began = monotonicNow(); ; ) {
+  for (const began = monotonicNow(); ;) {
     try {
       return await work.run(what, command, signal, environment, enough)
     } catch (cause) {

@@ -9,7 +9,7 @@ import { limit, watchFailures } from "../operator.ts"
 export async function primaryStays(scene: Scene, primary: Machine, time: number): Promise<void> {
   const failures = watchFailures(scene, [primary])
   const before = await scene.client.writtenAfter(now(), limit)
-  for (const end = now() + time; now() < end && failures().length === 0; ) await sleep(500)
+  for (const end = now() + time; now() < end && failures().length === 0;) await sleep(500)
   if (failures().length > 0)
     throw new Error(`the working primary ${primary.name} was failed: ${failures()[0]}`)
   const after = await scene.client.writtenAfter(now(), limit)

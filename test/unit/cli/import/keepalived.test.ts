@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process"
 import { mkdirSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import type { Imported } from "../../../../node-agent/cli/import/draft.ts"
 import { draftText } from "../../../../node-agent/cli/import/draft-text.ts"
@@ -470,11 +470,11 @@ describe("properties", () => {
   const word = fc.stringMatching(/^[a-z][a-z_]{2,12}$/).filter((each) => !each.startsWith("include"))
   const settings = lines.map((line) => line.trim()).filter((line) => /^[a-z][^{}]*$/.test(line))
 
-  it("no keyword of the input is missing from the ledger", () => {
+  it("no keyword of the input is missing from the ledger", async () => {
     const additions = fc.array(fc.tuple(fc.nat(), fc.oneof(word, fc.constantFrom(...settings))), {
       maxLength: 6,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom("proxy", "router", "dns" as const), additions, (name, more) => {
         const input = sample(name).split("\n")
         for (const [at, line] of more) input.splice(at % input.length, 0, line)
@@ -496,10 +496,10 @@ describe("properties", () => {
     )
   })
 
-  it("a damaged file gives a valid draft or an error with its line, and never the password", () => {
+  it("a damaged file gives a valid draft or an error with its line, and never the password", async () => {
     const piece = fc.constantFrom("{", "}", '"', "'", "\n", " ", "$", "@", "#", "\\", "9", "/", "")
     const edits = fc.array(fc.tuple(fc.nat(), fc.nat(3), piece), { maxLength: 4 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom("proxy", "router", "dns" as const), edits, (name, all) => {
         const [before = "", after] = sample(name).split("auth_pass example")
         const damaged = (text: string): string =>
@@ -519,8 +519,8 @@ describe("properties", () => {
     )
   })
 
-  it("any text stays text in the draft, also in its comments", () => {
-    fc.assert(
+  it("any text stays text in the draft, also in its comments", async () => {
+    await fc.assert(
       fc.property(
         fc.string({ unit: "binary" }),
         fc.constantFrom("", "\n[x]", "\r", '"', "\x7f"),

@@ -1,6 +1,6 @@
 /** What `quorumbeat import pacemaker` makes of corosync.conf and a CIB. */
 import { readFileSync } from "node:fs"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import type { Imported } from "../../../../node-agent/cli/import/draft.ts"
 import { draftText } from "../../../../node-agent/cli/import/draft-text.ts"
@@ -327,12 +327,12 @@ describe("for any input", { timeout: 120_000 }, () => {
     fc.record({ tag: fc.constant("rsc_location"), rsc: id, node: fc.constantFrom("a", "b", "c"), score }),
   )
 
-  it("each service is valid and whole, keeps its constraints, and is fenced; the ledger lacks nothing", () => {
+  it("each service is valid and whole, keeps its constraints, and is fenced; the ledger lacks nothing", async () => {
     const cluster = [
       fc.array(resource, { minLength: 5, maxLength: 5 }),
       fc.array(constraint, { maxLength: 6 }),
     ] as const
-    fc.assert(
+    await fc.assert(
       fc.property(...cluster, (drawn, constraints) => {
         const resources = drawn.map(([agent, pairs, wrapper], n) => {
           const given = { ip: `192.0.2.${50 + n}`, passwd: "hunter2", pcmk_host_list: "a b" }
@@ -390,9 +390,9 @@ describe("for any input", { timeout: 120_000 }, () => {
     )
   })
 
-  it("an unknown attribute or element is listed, wherever it is", () => {
+  it("an unknown attribute or element is listed, wherever it is", async () => {
     const cibs = Object.values(cibCases).map(cibOf)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...cibs), fc.nat(), fc.boolean(), (cib, at, isElement) => {
         const lines = cib.split("\n")
         const index = 2 + (at % (lines.indexOf("</configuration>") - 2))
@@ -414,7 +414,7 @@ describe("for any input", { timeout: 120_000 }, () => {
     )
   })
 
-  it("a parameter's text stays text", () => {
+  it("a parameter's text stays text", async () => {
     const pieces = fc.constantFrom(
       '"',
       "'",
@@ -431,7 +431,7 @@ describe("for any input", { timeout: 120_000 }, () => {
       "\u2028",
       "=",
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit: pieces }), (text) => {
         const { draft } = importPacemaker(
           cibOf({ resources: primitive("x", "ocf:heartbeat:Dummy", parameters({ text })) }),
@@ -443,13 +443,13 @@ describe("for any input", { timeout: 120_000 }, () => {
     )
   })
 
-  it("a damaged file gives a valid draft or a message", () => {
+  it("a damaged file gives a valid draft or a message", async () => {
     const damage = fc.tuple(
       fc.nat(),
       fc.nat(30),
       fc.constantFrom("", '"', "<", "}", "\n", "-", "0", "__proto__"),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(damage, fc.boolean(), ([at, length, inserted], isCib) => {
         const damaged = (text: string): string =>
           text.slice(0, at % text.length) + inserted + text.slice((at % text.length) + length)

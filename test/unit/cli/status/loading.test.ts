@@ -3,7 +3,7 @@ import { execFile } from "node:child_process"
 import { readFileSync, statSync, writeFileSync } from "node:fs"
 import { basename, dirname, join } from "node:path"
 import { fileURLToPath } from "node:url"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { afterAll, beforeEach, describe, expect, it } from "vitest"
 import { agentBundles } from "../../../../node-agent/build.ts"
 import { apiSocketPath, LocalApi } from "../../../../node-agent/control/api/local-api.ts"
@@ -112,9 +112,9 @@ it.each(agentBundles)("%s has only ASCII characters", (name) => {
   expect(code.match(/\P{ASCII}.{0,80}/gu)).toBeNull()
 })
 
-it("status sorts names as English collation does", () => {
+it("status sorts names as English collation does", async () => {
   const name = fc.string({ unit: fc.constantFrom(..."abzABZ0129._-"), maxLength: 5 })
-  fc.assert(
+  await fc.assert(
     fc.property(name, name, name, (start, end, otherEnd) => {
       for (const other of [start + otherEnd, start.toUpperCase() + end, start.toLowerCase() + otherEnd])
         expect(compareNames(start + end, other)).toBe(

@@ -82,7 +82,7 @@ describe("a connection without a request", () => {
   async function listening(): Promise<{ readonly url: URL; readonly received: Buffer[] }> {
     const received: Buffer[] = []
     const server = createServer((socket) =>
-      socket.on("data", (chunk) => received.push(chunk)).on("error", () => 0),
+      socket.on("data", (chunk: Buffer) => received.push(chunk)).on("error", () => 0),
     )
     servers.push(server)
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))

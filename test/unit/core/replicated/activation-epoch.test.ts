@@ -7,11 +7,11 @@ import {
   ticketEpochIn,
 } from "../../../../node-agent/core/replicated/activation-epoch.ts"
 
-test("[S9] epochs are compared number by number from the left, whatever the length of the numbers", () => {
+test("[S9] epochs are compared number by number from the left, whatever the length of the numbers", async () => {
   const numbers = fc.array(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), { minLength: 1, maxLength: 4 })
   const padded = (values: readonly bigint[]) =>
     [0, 1, 2, 3].map((index) => String(values[index] ?? 0n).padStart(20, "0")).join(".")
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, numbers, (a, b) => {
       const order = compareActivations(a.join("."), b.join("."))
       expect(order).toBe(padded(a) < padded(b) ? -1 : padded(a) > padded(b) ? 1 : 0)

@@ -93,14 +93,14 @@ test("[R12] a kind that is not a string and cannot be converted to one, is an er
   expect(parseMessage('{"kind":{"toString":null}}').kind).toBe("error")
 })
 
-test("[R12] any text gives a message or an error, never an exception", () => {
+test("[R12] any text gives a message or an error, never an exception", async () => {
   const changed = fc
     .tuple(fc.constantFrom(...messages), fc.nat(9), fc.jsonValue())
     .map(([message, field, value]) => {
       const fields = Object.keys(message)
       return JSON.stringify({ ...message, [fields[field % fields.length] ?? ""]: value })
     })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.string({ unit: anyCharacter }), fc.json(), changed), (text) => {
       expect(["ok", "error"]).toContain(parseMessage(text).kind)
       expect(["ok", "error"]).toContain(parseSiteMessage(text).kind)
@@ -141,8 +141,8 @@ test.each([
 ])("[R12] %j is refused", (payload) => expect(parseMessage(payload).kind).toBe("error"))
 
 describe("pieces", () => {
-  test("[R16] each piece keeps to the bound, and joined they are the text", () => {
-    fc.assert(
+  test("[R16] each piece keeps to the bound, and joined they are the text", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 15_000 }), (length) => {
         const text = "x".repeat(length)
         const pieces = piecesOf("report", text)

@@ -35,7 +35,7 @@ class Watched {
 
   /** Returns the reports while the condition stays like this for `seconds`. */
   seconds(seconds: number, clockSource: ClockSource, milliseconds = 0): readonly string[] {
-    for (const end = this.#now + seconds * 1_000; this.#now < end; ) {
+    for (const end = this.#now + seconds * 1_000; this.#now < end;) {
       this.#now += 2_000
       this.node.membership = { kind: "operational", since: at(1000) }
       step(

@@ -62,7 +62,7 @@ describe("merging", () => {
     expect(activationInstant(merged, ids(1, 2), at(1000))).toBe(1000)
   })
 
-  test("[L6] old leases that expired stay expired, and the order of reports does not matter", () => {
+  test("[L6] old leases that expired stay expired, and the order of reports does not matter", async () => {
     const leases = fc.array(
       fc.record({
         key: fc.constantFrom("a", "b", "c"),
@@ -70,7 +70,7 @@ describe("merging", () => {
         remaining: fc.integer({ min: 1, max: 500 }).map(millis),
       }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(leases, (reports) => {
         const ends = (list: typeof reports) =>
           new Map(mergeOldLeases([lease("old", 900, [1])], list, at(1000)).map(({ key, end }) => [key, end]))

@@ -274,7 +274,7 @@ describe("[LN11] datagrams of sockets made natively", () => {
 /** Accepts long datagrams. Each other one uses a twentieth of its source's credit. */
 function refusing(bytes: Uint8Array): boolean {
   const isGenuine = bytes.length > 50
-  for (const from = performance.now(); !isGenuine && performance.now() < from + 0.5; );
+  for (const from = performance.now(); !isGenuine && performance.now() < from + 0.5;);
   return isGenuine
 }
 

@@ -154,7 +154,7 @@ describe("text that is not TOML", () => {
     ])
   })
 
-  test("[C2] any text yields a configuration or errors, never an exception", () => {
+  test("[C2] any text yields a configuration or errors, never an exception", async () => {
     const pieces = fc.constantFrom(
       ..."abc_=.[]{}\"',#1_9-:T\n \\".split(""),
       "__proto__",
@@ -163,7 +163,7 @@ describe("text that is not TOML", () => {
       "site.a",
     )
     const text = fc.array(pieces, { maxLength: 40 }).map((parts) => parts.join(""))
-    fc.assert(
+    await fc.assert(
       fc.property(text, (each) => errorsOf(read(each)).every(({ line, column }) => line >= 1 && column >= 1)),
       {
         numRuns: 2000,
@@ -171,10 +171,10 @@ describe("text that is not TOML", () => {
     )
   })
 
-  test("[C2] a valid file with a missing piece causes no exception either", () => {
+  test("[C2] a valid file with a missing piece causes no exception either", async () => {
     const whole = example("two-sites.toml")
     const cut = fc.tuple(fc.nat({ max: whole.length }), fc.nat({ max: 80 }))
-    fc.assert(
+    await fc.assert(
       fc.property(cut, ([from, length]) => {
         expect(["ok", "error"]).toContain(read(whole.slice(0, from) + whole.slice(from + length)).kind)
       }),

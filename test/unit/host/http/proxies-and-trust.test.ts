@@ -26,7 +26,7 @@ async function pinnedServer() {
   const cert = execFileSync("openssl", ["req", "-x509", "-key", file, "-subj", "/CN=x", "-addext", name])
   const received: Buffer[] = []
   const server = createHttpsServer({ key, cert }, answering("pinned"))
-  server.on("secureConnection", (socket) => socket.on("data", (chunk) => received.push(chunk)))
+  server.on("secureConnection", (socket) => socket.on("data", (chunk: Buffer) => received.push(chunk)))
   const publicKey = String(witness.publicKey.export({ format: "jwk" }).x)
   return { ...(await listen(server)), publicKey, received }
 }

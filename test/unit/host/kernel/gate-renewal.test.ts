@@ -1,5 +1,5 @@
 /** SPEC G2, G3: the timeout and the buckets of a renewal. */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { renewalOf, timeoutsOf } from "../../../../node-agent/host/kernel/gate/lease-rules.ts"
 import { gateLoss, slowdownMax } from "../../../../protocol/handover.ts"
@@ -10,7 +10,7 @@ function renew(left: number, tick: number, lease = 45, wall = 1_800_000_000_000)
   return renewalOf(2, adjustedInstant(left), at, { lease, tick: millis(tick) })
 }
 
-test("[G2] [G3] [T19] timeout and buckets end before the deadline, and no earlier than the timings allow for", () => {
+test("[G2] [G3] [T19] timeout and buckets end before the deadline, and no earlier than the timings allow for", async () => {
   const leases = fc.oneof(fc.constantFrom(45, 180, 400, 2_000), fc.integer({ min: 33, max: 60_000 }))
   const walls = fc.integer({ min: 0, max: 4_000_000_000_000 })
   const ticks = fc.constantFrom(1, 10 / 3, 4, 10)
@@ -29,7 +29,7 @@ test("[G2] [G3] [T19] timeout and buckets end before the deadline, and no earlie
     expect(timeout - 2 * tick).toBeGreaterThan(left - loss - 1.001)
     expect(timeoutsOf({ lease, tick: millis(tick) })).toContain(timeout)
   })
-  fc.assert(property, { numRuns: 2_000 })
+  await fc.assert(property, { numRuns: 2_000 })
 })
 
 test.each([

@@ -26,7 +26,7 @@ describe("frames on a serial line", () => {
     for (const frame of sent) {
       queue.add(frame, 1)
       const line = everything(queue)
-      for (let from = 0; from < line.length; ) {
+      for (let from = 0; from < line.length;) {
         const to = from + 1 + below(40)
         reader.push(line.subarray(from, to))
         from = to

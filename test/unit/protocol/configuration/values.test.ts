@@ -236,8 +236,8 @@ describe("[C2] a value of the wrong kind or beyond its bounds", () => {
 })
 
 describe("any input", () => {
-  test("[C2] any value yields a configuration or errors, never an exception", () => {
-    fc.assert(
+  test("[C2] any value yields a configuration or errors, never an exception", async () => {
+    await fc.assert(
       fc.property(fc.anything({ withNullPrototype: true }), (value) => errorsOf(parse(value)).length > 0),
     )
   })
@@ -252,9 +252,9 @@ describe("any input", () => {
     ])
   })
 
-  test("[C2] any value at any place of a valid configuration yields a configuration or errors", () => {
+  test("[C2] any value at any place of a valid configuration yields a configuration or errors", async () => {
     const paths = shapes.map(({ path }) => path)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...paths), fc.anything(), (path, value) => {
         const result = parse(withValue(twoSites(), path, value))
         expect(result.kind === "ok" || result.error.length > 0).toBe(true)

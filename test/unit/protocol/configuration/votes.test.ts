@@ -210,8 +210,8 @@ describe("exclusivity", () => {
       }),
     )
 
-  test("[V6] in a random accepted layout, two disjoint memberships never both have quorum if one has it alone", () => {
-    fc.assert(
+  test("[V6] in a random accepted layout, two disjoint memberships never both have quorum if one has it alone", async () => {
+    await fc.assert(
       fc.property(
         layouts,
         fc.array(fc.constantFrom(0, 1, 2), { minLength: 30, maxLength: 30 }),
@@ -230,9 +230,9 @@ describe("exclusivity", () => {
     )
   })
 
-  test("[V6] a further member never takes quorum away", () => {
+  test("[V6] a further member never takes quorum away", async () => {
     const rank = { minority: 0, "needs-witness": 1, "majority-alone": 2 } as const
-    fc.assert(
+    await fc.assert(
       fc.property(
         layouts,
         fc.array(fc.boolean(), { minLength: 30, maxLength: 30 }),
@@ -250,9 +250,9 @@ describe("exclusivity", () => {
     )
   })
 
-  test("[V6] for any numbers, two disjoint sets are named exactly if there are such sets", () => {
+  test("[V6] for any numbers, two disjoint sets are named exactly if there are such sets", async () => {
     const voters = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 9 })
-    fc.assert(
+    await fc.assert(
       fc.property(voters, fc.nat({ max: 40 }), fc.integer({ min: 1, max: 60 }), (votes, weight, needed) => {
         const layout = {
           voters: votes.map((each, index) => ({ node: nodeId(index + 1), votes: each })),

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { toHex } from "../../../../protocol/bytes.ts"
 import {
@@ -31,7 +31,7 @@ function datagram(change: (bytes: Uint8Array) => void = () => undefined, bodyByt
 }
 
 describe("the clear header", () => {
-  test("[K1] a header encoded and parsed is the same header", () => {
+  test("[K1] a header encoded and parsed is the same header", async () => {
     const anyHeader: fc.Arbitrary<DatagramHeader> = fc.record({
       kind: fc.constantFrom("hello", "sealed"),
       keyId: fc.nat(255),
@@ -41,7 +41,7 @@ describe("the clear header", () => {
       receiverIncarnation: fc.nat(0xffff_ffff).map(incarnation),
       counter: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(anyHeader, (each) => {
         const bytes = new Uint8Array(headerBytes + 17)
         bytes.set(encodeHeader(each, tag))
@@ -76,8 +76,8 @@ describe("the clear header", () => {
     expect(headerBytes + bodyBytesMax + sealTagBytes).toBe(datagramBytesMax)
   })
 
-  test("[K1] random bytes give a header or a reason, never an exception", () => {
-    fc.assert(
+  test("[K1] random bytes give a header or a reason, never an exception", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 1300 }), (bytes) => {
         expect(["ok", "error"]).toContain(parseHeader(bytes, tag).kind)
       }),

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { toHex } from "../../../../protocol/bytes.ts"
 import { fitting } from "../../../../protocol/frames/fields.ts"
@@ -128,8 +128,8 @@ const anyFrame: fc.Arbitrary<Frame> = fc.oneof(
 )
 
 describe("frames and bytes", () => {
-  test("[F1] a frame encoded and decoded is the same frame", () => {
-    fc.assert(
+  test("[F1] a frame encoded and decoded is the same frame", async () => {
+    await fc.assert(
       fc.property(anyFrame, (frame) => {
         expect(decodeFrame(encodeFrame(frame))).toEqual({ kind: "ok", value: frame })
       }),
@@ -137,8 +137,8 @@ describe("frames and bytes", () => {
     )
   })
 
-  test("[F1] what decodes is encoded to the same bytes again: one frame has one form", () => {
-    fc.assert(
+  test("[F1] what decodes is encoded to the same bytes again: one frame has one form", async () => {
+    await fc.assert(
       fc.property(anyFrame, fc.nat(), fc.nat(7), (frame, place, bit) => {
         const bytes = encodeFrame(frame)
         const at = place % bytes.length
@@ -150,8 +150,8 @@ describe("frames and bytes", () => {
     )
   })
 
-  test("[F2] a frame cut off anywhere is an error", () => {
-    fc.assert(
+  test("[F2] a frame cut off anywhere is an error", async () => {
+    await fc.assert(
       fc.property(anyFrame, (frame) => {
         const bytes = encodeFrame(frame)
         for (let length = 0; length < bytes.length; length += 1) {
@@ -162,8 +162,8 @@ describe("frames and bytes", () => {
     )
   })
 
-  test("[F2] bytes left over are an error", () => {
-    fc.assert(
+  test("[F2] bytes left over are an error", async () => {
+    await fc.assert(
       fc.property(anyFrame, (frame) => {
         const bytes = encodeFrame(frame)
         if (bytes.length === bodyBytesMax) return
@@ -176,9 +176,9 @@ describe("frames and bytes", () => {
     )
   })
 
-  test("[F2] random bytes give a frame or an error, never an exception", () => {
+  test("[F2] random bytes give a frame or an error, never an exception", async () => {
     const kinds = fc.integer({ min: 0, max: 20 })
-    fc.assert(
+    await fc.assert(
       fc.property(kinds, fc.uint8Array({ maxLength: 1300 }), (kind, rest) => {
         expect(["ok", "error"]).toContain(decodeFrame(new Uint8Array([kind, ...rest])).kind)
       }),
@@ -250,8 +250,8 @@ describe("what remains of a right", () => {
     return decoded.value.rights[0]?.remaining ?? Number.NaN
   }
 
-  test("[F5] [Q3] a right never grows on the wire and loses less than 1/16 ms", () => {
-    fc.assert(
+  test("[F5] [Q3] a right never grows on the wire and loses less than 1/16 ms", async () => {
+    await fc.assert(
       fc.property(fc.double({ min: 0, max: 86_400_000, noNaN: true }), (value) => {
         expect(reported(value)).toBeLessThanOrEqual(value)
         expect(value - reported(value)).toBeLessThan(1 / 16)
@@ -259,8 +259,8 @@ describe("what remains of a right", () => {
     )
   })
 
-  test("[F5] a right passed on does not shrink further", () => {
-    fc.assert(
+  test("[F5] a right passed on does not shrink further", async () => {
+    await fc.assert(
       fc.property(fc.double({ min: 0, max: 86_400_000, noNaN: true }), (value) => {
         expect(reported(reported(value))).toBe(reported(value))
       }),

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { toHex } from "../../../../protocol/bytes.ts"
 import { frameLimits } from "../../../../protocol/frames/frame.ts"
@@ -46,16 +46,16 @@ const anyEntry: fc.Arbitrary<HealthEntry> = fc.record({
 })
 
 describe("health entries and bytes", () => {
-  test("[F6] an entry encoded and decoded is the same entry", () => {
-    fc.assert(
+  test("[F6] an entry encoded and decoded is the same entry", async () => {
+    await fc.assert(
       fc.property(anyEntry, (entry) => {
         expect(decodeHealth(encodeHealth(entry))).toEqual({ kind: "ok", value: entry })
       }),
     )
   })
 
-  test("[F6] an entry takes 15 bytes and two a service", () => {
-    fc.assert(
+  test("[F6] an entry takes 15 bytes and two a service", async () => {
+    await fc.assert(
       fc.property(anyEntry, (entry) => {
         expect(encodeHealth(entry).length).toBe(15 + 2 * entry.services.length)
       }),
@@ -110,13 +110,13 @@ describe("health entries and bytes", () => {
     expect(() => encodeHealth({ ...calm, configChecksum: "c0ffee" })).toThrow()
   })
 
-  test("[F2] random bytes, cut entries and flipped bits give an entry or an error, never an exception", () => {
-    fc.assert(
+  test("[F2] random bytes, cut entries and flipped bits give an entry or an error, never an exception", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 160 }), (bytes) => {
         expect(["ok", "error"]).toContain(decodeHealth(bytes).kind)
       }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(anyEntry, fc.nat(), fc.nat(7), (entry, place, bit) => {
         const bytes = encodeHealth(entry)
         for (let length = 0; length < bytes.length; length += 1) {

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import {
   epoch,
@@ -177,8 +177,8 @@ describe("summaries", () => {
     expect(parseSummary(JSON.stringify(wire))).toEqual({ kind: "ok", value: summary })
   })
 
-  it("any text yields a document or an error, never an exception", () => {
-    fc.assert(
+  it("any text yields a document or an error, never an exception", async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(fc.string(), fc.json(), fc.constant("null"), fc.constant('{"version":1}')),
         (text) => {
@@ -191,10 +191,10 @@ describe("summaries", () => {
     )
   })
 
-  it("a summary whose parts are replaced by anything is read or refused", () => {
+  it("a summary whose parts are replaced by anything is read or refused", async () => {
     const wire: Record<string, unknown> = JSON.parse(encodeSummary(summary))
     const anything = fc.record({ key: fc.constantFrom(...Object.keys(wire)), value: fc.jsonValue() })
-    fc.assert(
+    await fc.assert(
       fc.property(anything, ({ key, value }) => {
         expect(["ok", "error"]).toContain(parseSummary(JSON.stringify({ ...wire, [key]: value })).kind)
       }),

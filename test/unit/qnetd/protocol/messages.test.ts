@@ -1,7 +1,7 @@
 // The codec against messages of the original client and server, recorded on the wire.
 
 import { readFileSync } from "node:fs"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { type Answer, encodeAnswer, messageBytesMax } from "../../../../node-agent/qnetd/protocol/answers.ts"
 import { FrameReader } from "../../../../node-agent/qnetd/protocol/frames.ts"
@@ -73,7 +73,7 @@ describe("messages of corosync-qdevice", () => {
     expect(decoded("heuristics_change_pass")).toMatchObject({ heuristics: "pass" })
   })
 
-  it("any bytes give a request or a refusal", () => {
+  it("any bytes give a request or a refusal", async () => {
     const frame = fc.record({ type: fc.nat(20), body: fc.uint8Array({ maxLength: 200 }) })
     const changed = fc
       .record({ from: fc.constantFrom(...recorded), at: fc.nat(200), value: fc.nat(255) })
@@ -82,7 +82,7 @@ describe("messages of corosync-qdevice", () => {
         if (at < bytes.length) bytes[at] = value
         return { type: bytes.readUInt16BE(0), body: bytes.subarray(6) }
       })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(frame, changed), ({ type, body }) => {
         expect(readRequest(type, body)).toHaveProperty("kind")
       }),
@@ -152,9 +152,9 @@ describe("messages to corosync-qdevice are those of the original server", () => 
 })
 
 describe("a connection's bytes", () => {
-  it("give the same messages however they are cut", () => {
+  it("give the same messages however they are cut", async () => {
     const all = Buffer.concat(recorded.map(({ hex }) => Buffer.from(hex, "hex")))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 300 }), { minLength: 1 }), (lengths) => {
         const reader = new FrameReader()
         const found: string[] = []

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
 import {
@@ -48,8 +48,8 @@ describe("what follows from an attempt", () => {
     })
   })
 
-  it("every schedule ends, but only after hours, whatever the jitter", () => {
-    fc.assert(
+  it("every schedule ends, but only after hours, whatever the jitter", async () => {
+    await fc.assert(
       fc.property(fc.constantFrom("paging", "chat", "webhook"), fc.integer(), (lane, seed) => {
         let state = seed
         const chance = () => {

@@ -1,5 +1,5 @@
 /** Every request stays within the limits of its service, whatever the names and details contain. */
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
 import type { Notification, RequestContext } from "../../../../worker/portable/alerts/notification.ts"
@@ -84,13 +84,13 @@ const contextArbitrary: fc.Arbitrary<RequestContext> = fc.record({
 })
 
 /** All receivers get the same ones, because it takes longer to make a notification than to send it. */
-const examples = fc.sample(fc.tuple(notificationArbitrary, contextArbitrary), 60)
+const examples = await fc.sample(fc.tuple(notificationArbitrary, contextArbitrary), { numRuns: 60 })
 
 type Body = ReturnType<typeof JSON.parse>
 
 async function holds(receiver: HttpReceiver, check: (body: Body, raw: string) => void): Promise<void> {
   await fc.assert(
-    fc.asyncProperty(notificationArbitrary, contextArbitrary, async (notification, context) => {
+    fc.property(notificationArbitrary, contextArbitrary, async (notification, context) => {
       const request = await requestFor(notification, receiver, context)
       if (request === undefined) return
       expect(request.body.isWellFormed()).toBe(true)

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { type WallTime, wallTime } from "../../../../protocol/units.ts"
 import type { Notification, Outcome } from "../../../../worker/portable/alerts/notification.ts"
@@ -216,7 +216,7 @@ describe("reminders", () => {
   })
 })
 
-it("[A3] [A8] each receiver has one attempt at a time, and each conversation keeps its order", () => {
+it("[A3] [A8] each receiver has one attempt at a time, and each conversation keeps its order", async () => {
   const outcome = fc.constantFrom<Outcome>(delivered, throttled, { kind: "transient", reason: "status 500" })
   const action = fc.record({
     conversation: fc.constantFrom("a", "b"),
@@ -224,7 +224,7 @@ it("[A3] [A8] each receiver has one attempt at a time, and each conversation kee
     wait: fc.integer({ min: 0, max: 30_000 }),
     outcome,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 60 }), (actions) => {
       const desk = new Desk()
       desk.surroundings = {

@@ -31,7 +31,7 @@ describe("a matcher's regular expression", () => {
     expect(matchesWhole(pattern, text)).toBe(javascript(pattern, text))
   })
 
-  it("means the same for any text", () => {
+  it("means the same for any text", async () => {
     const atom = fc.constantFrom("a", "b", ".", "[ab]", "[^a]", "\\w", "\\b", "^", "$")
     const times = fc.constantFrom("", "*", "+", "?", "{2}", "{1,2}", "{2,}", "*?")
     const piece = fc.tuple(atom, times).map(([one, many]) => (/^(\^|\$|\\b)$/.test(one) ? one : one + many))
@@ -47,7 +47,7 @@ describe("a matcher's regular expression", () => {
     const texts = [""]
     for (const text of texts)
       if (text.length < 4) texts.push(...["a", "b", " "].map((letter) => text + letter))
-    fc.assert(
+    await fc.assert(
       fc.property(pattern, (of) => {
         expect(texts.filter((text) => matchesWhole(of, text))).toEqual(
           texts.filter((text) => javascript(of, text)),

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { type WallTime, wallTime } from "../../../../protocol/units.ts"
 import type { Outcome } from "../../../../worker/portable/alerts/notification.ts"
@@ -45,9 +45,9 @@ describe("rate", () => {
     expect(mayAttempt(limit, traits, at(next))).toMatchObject({ kind: "now" })
   })
 
-  it.each(allReceivers)("$kind: never exceeds its burst and rate in any period", (each) => {
+  it.each(allReceivers)("$kind: never exceeds its burst and rate in any period", async (each) => {
     const of = traitsOf(each)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 20_000 }), { maxLength: 200 }), (steps) => {
         let limit = freshLimit
         let time: WallTime = now

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import {
   isSealedByNewest,
@@ -23,7 +23,7 @@ describe("[A11] sealing", () => {
   it("any encrypted text can be decrypted, and is not readable before", async () => {
     const keys = await ring(`k1:${base64(1)}`)
     await fc.assert(
-      fc.asyncProperty(fc.string({ unit: anyCharacter, maxLength: 300 }), async (text) => {
+      fc.property(fc.string({ unit: anyCharacter, maxLength: 300 }), async (text) => {
         const sealed = await sealText(keys, text, "plant-7")
         expect(sealed).toMatch(/^sealed\.1\.k1\.[A-Za-z0-9_-]{16}\.[A-Za-z0-9_-]+$/)
         if (text.length > 8) expect(Buffer.from(sealed).includes(text)).toBe(false)

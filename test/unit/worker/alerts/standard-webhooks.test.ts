@@ -1,5 +1,5 @@
 import { createPublicKey, verify } from "node:crypto"
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { Webhook } from "standardwebhooks"
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
@@ -90,7 +90,7 @@ describe("verification by consumers", () => {
     })
     const timestamp = Math.floor(Date.now() / 1_000)
     await fc.assert(
-      fc.asyncProperty(fc.string({ unit: anyCharacter }), async (text) => {
+      fc.property(fc.string({ unit: anyCharacter }), async (text) => {
         const body = JSON.stringify({ text })
         const headers = await webhookHeaders({ id: "m", timestamp, body }, [webhookSecret, whsk])
         expect(new Webhook(webhookSecret).verify(body, { ...headers })).toEqual({ text })

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { webhookTarget } from "../../../../worker/portable/alerts/target.ts"
 
@@ -102,16 +102,16 @@ describe("[A4] targets of the hosted witness", () => {
     })
   })
 
-  it("every address is refused in every notation", () => {
+  it("every address is refused in every notation", async () => {
     const spelt = fc
       .tuple(fc.nat(0xffffffff), fc.constantFrom("dotted", "hex", "whole", "octal", "mapped"))
       .map(spell)
-    fc.assert(
+    await fc.assert(
       fc.property(spelt, (host) => {
         expect(webhookTarget(`https://${host}/`, "public").kind).toBe("error")
       }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.ipV6(), (address) => {
         expect(webhookTarget(`https://[${address}]/`, "public").kind).toBe("error")
       }),

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { epoch, millis, sameRing } from "../../../../protocol/units.ts"
 import type { LeaseAnswer, LeaseClaim, LeaseHolder, LeaseName } from "../../../../protocol/witness/lease.ts"
@@ -42,8 +42,8 @@ const step: fc.Arbitrary<Step> = fc.record({
 const run = fc.array(fc.array(step, { minLength: 1, maxLength: 3 }), { minLength: 1, maxLength: 40 })
 
 describe("under any sequence of claims", () => {
-  it("[W1] epochs and seqs never fall, and every change raises seq", () => {
-    fc.assert(
+  it("[W1] epochs and seqs never fall, and every change raises seq", async () => {
+    await fc.assert(
       fc.property(run, (batches) => {
         play(batches, ({ before, after }) => {
           for (const name of names) {
@@ -58,9 +58,9 @@ describe("under any sequence of claims", () => {
     )
   })
 
-  it("[W8] [W10] [W11] [W30] a lease changes its holder only by these rules, and then its epoch rises", () => {
+  it("[W8] [W10] [W11] [W30] a lease changes its holder only by these rules, and then its epoch rises", async () => {
     let grants = 0
-    fc.assert(
+    await fc.assert(
       fc.property(run, (batches) => {
         play(batches, ({ before, after, submissions, answers }) => {
           for (const name of names) {
@@ -81,8 +81,8 @@ describe("under any sequence of claims", () => {
     expect(grants).toBeGreaterThan(500)
   })
 
-  it("[W9] every grant names the claim that the entry has", () => {
-    fc.assert(
+  it("[W9] every grant names the claim that the entry has", async () => {
+    await fc.assert(
       fc.property(run, (batches) => {
         play(batches, ({ after, answers }) => {
           for (const answer of answers.flat()) {

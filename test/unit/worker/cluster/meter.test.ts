@@ -31,7 +31,7 @@ function registered(interval: number): WitnessConfiguration {
 function splitDay(configuration: WitnessConfiguration, from: number): Meter {
   let meter = emptyMeter(wallTime(from))
   const next = configuration.sites.map((_, index) => from + index)
-  for (let calls = 0; ; ) {
+  for (let calls = 0; ;) {
     const at = Math.min(...next)
     if (at >= midnight + day) return meter
     const now = wallTime(at)

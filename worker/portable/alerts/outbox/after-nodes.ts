@@ -22,8 +22,7 @@ interface Circumstances {
 }
 
 type Decision =
-  | { readonly kind: "send"; readonly attempt: Attempt }
-  | { readonly kind: "skip"; readonly change: Changed }
+  { readonly kind: "send"; readonly attempt: Attempt } | { readonly kind: "skip"; readonly change: Changed }
 
 /** How long the nodes get to resolve their page, and how often the witness looks meanwhile. */
 const resolutionMs = { wait: 90_000, look: 15_000 } as const

@@ -37,7 +37,7 @@ export function rehearse(
     sent.push(...advanced.notifications)
   }
   const pass = (end: WallTime): void => {
-    for (let next = nextAdvance(state); next !== undefined && next <= end; ) {
+    for (let next = nextAdvance(state); next !== undefined && next <= end;) {
       apply([], next)
       const following = nextAdvance(state)
       // Time must advance, because everything that is due at `next` was just done.

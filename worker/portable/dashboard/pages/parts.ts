@@ -120,8 +120,7 @@ export function field(name: string, label: string, attributes: Attributes = {}, 
 
 /** The cells of a row. With a `key`, its focus and its open menu follow it when rows are added or removed. */
 export type Row =
-  | readonly Child[]
-  | { readonly key: string; readonly cells: readonly Child[]; readonly class?: string }
+  readonly Child[] | { readonly key: string; readonly cells: readonly Child[]; readonly class?: string }
 
 /**
  * The first cell names its row. On a narrow screen a row becomes a block, in which each cell names its

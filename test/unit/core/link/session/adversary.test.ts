@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { expect, test } from "vitest"
 import { peerIncarnation, receive, sealTo } from "../../../../../node-agent/core/link/session.ts"
 import { a, b, hello, probe, start, type TestNode } from "./pair.ts"
@@ -28,8 +28,8 @@ const deed: fc.Arbitrary<Deed> = fc.oneof(
   { weight: 4, arbitrary: fc.record({ kind: fc.constant("deliver"), end, back: fc.nat(200) }) },
 )
 
-test("[K5] [K6] after any losses, delays, replays and restarts, frames are accepted once and both ends get a session", () => {
-  fc.assert(
+test("[K5] [K6] after any losses, delays, replays and restarts, frames are accepted once and both ends get a session", async () => {
+  await fc.assert(
     fc.property(fc.array(deed, { maxLength: 120 }), (deeds) => {
       const world: World = { nodes: [start(a), start(b)], recorded: [], sent: new Map(), taken: new Set() }
       for (const each of deeds) act(world, each)

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { encodeHello } from "../../../../../node-agent/core/link/hello.ts"
 import { receive } from "../../../../../node-agent/core/link/session.ts"
@@ -297,10 +297,10 @@ describe("changed bits", () => {
     }
   })
 
-  test("[K9] random bytes after a valid header are dropped, and never cause an exception", () => {
+  test("[K9] random bytes after a valid header are dropped, and never cause an exception", async () => {
     const [first, second] = connected()
     const header = sealed(first, second).slice(0, 32)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 1300 }), fc.boolean(), (rest, isHello) => {
         const bytes = new Uint8Array([...(isHello ? changed(header, 3, 1) : header), ...rest])
         expect(receive(second.sessions, bytes).kind).toBe("dropped")

@@ -1,4 +1,4 @@
-import fc from "fast-check"
+import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import {
   createReplayWindow,
@@ -17,13 +17,13 @@ describe("the replay window", () => {
     expect(isReplayed(createReplayWindow(), 1)).toBe(false)
   })
 
-  test("[K6] it agrees with a list of all seen counters: small steps, large steps, and counters beyond 2^32", () => {
+  test("[K6] it agrees with a list of all seen counters: small steps, large steps, and counters beyond 2^32", async () => {
     const step = fc.oneof(
       fc.integer({ min: -2100, max: 40 }),
       fc.integer({ min: 1, max: 5000 }),
       fc.constantFrom(1, 31, 32, 33, 2015, 2016, 2017, 2047, 2048, 2049, -2015, -2016, 2 ** 33),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(1, 2 ** 32 - 20), fc.array(step, { maxLength: 120 }), (first, steps) => {
         const window = createReplayWindow()
         const seen = new Set<number>()
