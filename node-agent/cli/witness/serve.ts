@@ -7,7 +7,7 @@ import { existsSync } from "node:fs"
 import { hostname } from "node:os"
 import { defaultPaths } from "../../../protocol/default-paths.ts"
 import { instant } from "../../../protocol/units.ts"
-import { type NodeKey, readNodeKey } from "../../host/files/key.ts"
+import { type NodeKey, readNodeKey, witnessSecretOf } from "../../host/files/key.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import { ServiceManager } from "../../host/kernel/service-manager.ts"
 import { failure, print, succeeded, usageFailure, valid, warn } from "../../host/output.ts"
@@ -195,11 +195,10 @@ function secretBindings(
   credentialFile: string,
   receiverKeyFiles: readonly string[],
 ): Readonly<Record<string, string>> {
-  const jwkOf = ({ privateKey }: NodeKey): string => JSON.stringify(privateKey.export({ format: "jwk" }))
   const receiverKeys = receiverKeyFiles.flatMap(readReceiverKeys).join(" ")
   return {
-    WITNESS_KEY: jwkOf(key),
-    ...(nextKey === undefined ? {} : { WITNESS_KEY_NEXT: jwkOf(nextKey) }),
+    WITNESS_KEY: witnessSecretOf(key),
+    ...(nextKey === undefined ? {} : { WITNESS_KEY_NEXT: witnessSecretOf(nextKey) }),
     OPERATOR_CREDENTIAL_SHA256: readCredentialDigest(credentialFile),
     ...(receiverKeys === "" ? {} : { RECEIVER_KEY: receiverKeys }),
   }

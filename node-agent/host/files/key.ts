@@ -72,6 +72,15 @@ export function readRingKey(path: string): Result<RingKey, string> {
       )
 }
 
+/**
+ * The key as the witness's secret. The witness encrypts its receivers' secrets with a key that it derives
+ * from this very text, so the order of the fields must never change. Node's own order depends on its release.
+ */
+export function witnessSecretOf({ privateKey }: NodeKey): string {
+  const { crv, d, x, kty } = privateKey.export({ format: "jwk" })
+  return JSON.stringify({ crv, d, x, kty })
+}
+
 /** Writes a new key pair and returns the public key. Never overwrites a file. */
 export function createNodeKey(path: string): Result<string, string> {
   const { privateKey } = generateKeyPairSync("ed25519")

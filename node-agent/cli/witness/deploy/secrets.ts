@@ -4,7 +4,7 @@
  * of a rotation (SPEC W20).
  */
 import { createHash } from "node:crypto"
-import { readNodeKey } from "../../../host/files/key.ts"
+import { readNodeKey, witnessSecretOf } from "../../../host/files/key.ts"
 import { failure, usageFailure, valid, warn } from "../../../host/output.ts"
 import { fetchKeyUse, fetchWitnessKeys } from "../../../host/witness/keys.ts"
 import { readSecretInput } from "../../input.ts"
@@ -50,8 +50,8 @@ export function readGiven(values: DeployValues): Given {
 }
 
 function readKey(path: string): Key {
-  const { privateKey, publicKey } = valid(readNodeKey(path))
-  return { text: JSON.stringify(privateKey.export({ format: "jwk" })), publicKey }
+  const key = valid(readNodeKey(path))
+  return { text: witnessSecretOf(key), publicKey: key.publicKey }
 }
 
 interface DeployContext {

@@ -8,6 +8,7 @@ import {
   createRingKey,
   readNodeKey,
   readRingKey,
+  witnessSecretOf,
 } from "../../../../node-agent/host/files/key.ts"
 import { sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
 import { readKeyRing } from "../../../../worker/portable/alerts/sealing.ts"
@@ -20,6 +21,16 @@ describe("key files", () => {
     expect(made).toMatchObject({ kind: "ok", value: expect.stringMatching(/^[A-Za-z0-9_-]{43}$/) })
     const read = readNodeKey(path)
     expect(read.kind === "ok" && read.value.publicKey).toBe(made.kind === "ok" && made.value)
+  })
+
+  it("the witness gets its key as the same text as from every earlier release", () => {
+    const path = join(temporaryDirectory(), "witness.key")
+    createNodeKey(path)
+    const { d, x } = JSON.parse(readFileSync(path, "utf8"))
+    const read = readNodeKey(path)
+    expect(read.kind === "ok" && witnessSecretOf(read.value)).toBe(
+      `{"crv":"Ed25519","d":"${d}","x":"${x}","kty":"OKP"}`,
+    )
   })
 
   it("a ring key is read back with its id", () => {
