@@ -13,6 +13,11 @@ it.each([
   ],
   ["the same with CRLF and a tab", "web:\r\n  env_file: [\r\n\ta.env\r\n]\r\n", { env_file: ["a.env"] }],
   ["a quoted line that is not indented", 'web:\n  command: "sleep\n10"\n', { command: "sleep 10" }],
+  ["a comment right after a bracket", 'web:\n  ports: ["80"]#http\n', { ports: ["80"] }],
+  ["a comment right after a quote", 'web:\n  user: "1000"#me\n', { user: "1000" }],
+  ["a comment right after a comma", 'web:\n  ports: ["80",#http\n    "443"]\n', { ports: ["80", "443"] }],
+  ["a number sign in a value", 'web:\n  user: a"#b\n', { user: 'a"#b' }],
+  ["a tagged set", "x-names: !!set {a}\nweb:\n  user: me\n", { user: "me" }],
   ["a block of text", "web:\n  command: |\n    a [\n    ]\n", { command: "a [\n]\n" }],
 ])("reads %s", (_, text, web) => {
   expect(documentsIn(text)).toEqual([expect.objectContaining({ web })])
