@@ -15,6 +15,7 @@
  */
 
 import * as jose from "jose"
+import { parseJson } from "../../../protocol/json.ts"
 import { err, ok, type Result, tryOr } from "../../../protocol/result.ts"
 
 /** The type's name differs between runtimes. */
@@ -37,7 +38,7 @@ const nonceBytes = 12
 const keyIdPattern = /^[A-Za-z0-9_-]{1,32}$/
 const derivedId = "witness"
 
-/** Reads the keys from the Worker's secret. The last key of the ring is derived from `witnessKey`. */
+/** Reads the keys from the Worker's secret. The last keys of the ring are derived from `witnessKey`. */
 export async function readKeyRing(
   secret: string | undefined,
   witnessKey: string | undefined,
@@ -54,7 +55,8 @@ export async function readKeyRing(
       key: await crypto.subtle.importKey("raw", bytes, "AES-GCM", false, ["encrypt", "decrypt"]),
     })
   }
-  const derived = witnessKey === undefined || witnessKey === "" ? [] : [await derivedKey(witnessKey.trim())]
+  const texts = witnessKey === undefined || witnessKey === "" ? [] : spellingsOf(witnessKey.trim())
+  const derived = await Promise.all(texts.map(derivedKey))
   const [first, ...others] = [...keys, ...derived]
   return first === undefined ? err("no-key") : ok([first, ...others])
 }
@@ -75,16 +77,17 @@ export async function openText(
 ): Promise<Result<string, OpeningFault>> {
   const parts = partsOf(sealed)
   if (parts === undefined) return err("not-sealed")
-  const found = ring.find(({ id }) => id === parts.id)
-  if (found === undefined) return err("unknown-key")
-  try {
-    const algorithm = parameters(parts.nonce, parts.id, context)
-    const plain = await crypto.subtle.decrypt(algorithm, found.key, parts.ciphertext)
-    return ok(new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(plain))
-  } catch {
-    // A wrong key with the same id, a wrong context and changed bytes cannot be distinguished.
-    return err("damaged")
+  const candidates = ring.filter(({ id }) => id === parts.id)
+  const algorithm = parameters(parts.nonce, parts.id, context)
+  for (const { key } of candidates) {
+    try {
+      const plain = await crypto.subtle.decrypt(algorithm, key, parts.ciphertext)
+      return ok(new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(plain))
+    } catch {
+      // A wrong key with the same id, a wrong context and changed bytes cannot be distinguished.
+    }
   }
+  return err(candidates.length === 0 ? "unknown-key" : "damaged")
 }
 
 /** Whether the text was encrypted with the newest key. If not, it should be re-encrypted. */
@@ -112,6 +115,15 @@ function parameters(iv: Uint8Array<ArrayBuffer>, id: string, context: string) {
     iv,
     additionalData: new TextEncoder().encode(`quorumbeat receivers\n${id}\n${context}`),
   }
+}
+
+/**
+ * Releases before 0.5.0 passed the witness key with its fields in Node's own order. If such a release ran on
+ * Node 26, it has encrypted with the second of these texts.
+ */
+function spellingsOf(witnessKey: string): readonly string[] {
+  const { kty, crv, x, d } = parseJson<Readonly<Record<string, unknown>>>(witnessKey) ?? {}
+  return typeof d === "string" ? [witnessKey, JSON.stringify({ kty, crv, x, d })] : [witnessKey]
 }
 
 async function derivedKey(witnessKey: string): Promise<SealingKey> {

@@ -132,3 +132,17 @@ describe("keys", () => {
     })
   })
 })
+
+it("opens what an earlier release has sealed on Node 26, which orders the key's fields differently", async () => {
+  const ringFor = async (jwk: object) => {
+    const ring = await readKeyRing(undefined, JSON.stringify(jwk))
+    if (ring.kind === "error") throw new Error(ring.error)
+    return ring.value
+  }
+  const earlier = await ringFor({ kty: "OKP", crv: "Ed25519", x: "public", d: "private" })
+  const sealed = await sealText(earlier, "secret", "a")
+  const present = await ringFor({ crv: "Ed25519", d: "private", x: "public", kty: "OKP" })
+  expect(await openText(present, sealed, "a")).toEqual({ kind: "ok", value: "secret" })
+  const other = await ringFor({ crv: "Ed25519", d: "other", x: "public", kty: "OKP" })
+  expect(await openText(other, sealed, "a")).toEqual({ kind: "error", error: "damaged" })
+})
