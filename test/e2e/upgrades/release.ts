@@ -1,6 +1,6 @@
 /** The executable of a released version, from `test/fixtures`. */
 import { execFileSync } from "node:child_process"
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { afterAll } from "vitest"
@@ -18,7 +18,21 @@ export function useRelease(version: Release): string {
     traceWithoutSettings(join(directory, version === "0.1.0" ? "agent.js" : "realtime.js"))
   // workerd and koffi are installed packages, which the program looks for from where it is.
   symlinkSync(join(root, "node_modules"), join(directory, "node_modules"))
+  if (process.env.RELEASED_NODE !== undefined) runOn(process.env.RELEASED_NODE, directory)
   return join(directory, "quorumbeat.js")
+}
+
+/** Tests start every program with their own Node. The release then replaces that process with `node`. */
+function runOn(node: string, directory: string): void {
+  const [own, entry] = [join(directory, "node"), join(directory, "quorumbeat.js")]
+  copyFileSync(node, own)
+  const path = JSON.stringify(own)
+  const words = `[${path}, ...process.execArgv, ...process.argv.slice(1)]`
+  const replace = `if (process.execPath !== ${path}) process.execve(${path}, ${words}, process.env);\n`
+  writeFileSync(
+    entry,
+    readFileSync(entry, "utf8").replace("\n", () => `\n${replace}`),
+  )
 }
 
 /** Adds the digest without the settings to the release's trace, so that I4 can be checked in mixed rings. */
