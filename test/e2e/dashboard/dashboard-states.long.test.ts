@@ -1,6 +1,5 @@
 // Every state of two sites in a real browser, on a node and at the witness.
 import { describe, expect, it } from "vitest"
-import { keepalivesSkippedMax } from "../../../protocol/witness/summaries.ts"
 import { nodes } from "../../demo/live/cluster.ts"
 import { type State, stateNames, states } from "../../demo/live/states.ts"
 import { nodePages, shownVerdict, visit, witnessPages } from "../../demo/live/visit.ts"
@@ -9,8 +8,6 @@ import { ViewedCluster } from "./viewed-cluster.ts"
 
 const viewed = new ViewedCluster()
 const timeout = 400_000
-/** A verdict causes no post (SPEC A2.5), so that of a standby site may wait for the keepalives that it skips. */
-const standbyReportsWithin = (keepalivesSkippedMax + 1) * 30_000
 
 async function expectAtWitness(expected: State["atWitness"]): Promise<void> {
   const look = async () => {
@@ -51,7 +48,7 @@ describe("while a service is blocked", { timeout }, () => {
       const { sites } = (await answer.json()) as { sites: { site: string; verdict?: { state: string } }[] }
       return sites.find((each) => each.site !== site)?.verdict?.state
     }
-    await expect.poll(atStandby, { timeout: standbyReportsWithin, interval: 1_000 }).toBe("service-down")
+    await expect.poll(atStandby, { timeout: timeout / 2, interval: 1_000 }).toBe("service-down")
     await expectAtWitness(states.blocked.atWitness)
   })
 
