@@ -1,6 +1,6 @@
 /**
  * Keeps the list of this node's open problems for the witness and for direct pages, and says when the witness
- * needs a new one (SPEC A23). It does no I/O, so the simulator runs it too.
+ * needs a new one (SPEC A23) or lacks the verdict (SPEC A2.5). It does no I/O, so the simulator runs it too.
  */
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -45,6 +45,10 @@ export class ProblemReporter {
   #members: readonly NodeId[] = []
   /** The report in the last post. The core repeats a post that fails, and each post has the newest report. */
   #posted: ProblemReport | undefined
+  /** The last post for the site had no verdict, usually because it was about a change. */
+  #isVerdictMissing = false
+  /** The outline of the status for which a post was last requested to supply the verdict. */
+  #suppliedFor: string | undefined
   /** What the node's own pager needs. Undefined until a status has been judged. */
   direct: DirectProblems | undefined
 
@@ -86,7 +90,7 @@ export class ProblemReporter {
     const { witness, node } = answer.status
     if (config.witness === undefined) return false
     const current = { ...this.#forWitness, direct: this.paged }
-    if (witness.reporter === node.name) return hasNews(this.#posted, current)
+    if (witness.reporter === node.name) return this.#requestsVerdict() || hasNews(this.#posted, current)
     // A member that fails to post tries again by itself.
     if (this.#posted === undefined || witness.uplink === "unreachable") return false
     return hasNews(ownPart(this.#posted), ownPart(current))
@@ -101,7 +105,15 @@ export class ProblemReporter {
     const report = { ...(view === undefined ? ownPart(this.#forWitness) : ofSite), direct: this.paged }
     // The witness stores nothing from a node that does not know it yet.
     this.#posted = summary.challenge === "" ? nothingKnown : report
+    this.#isVerdictMissing = view !== undefined && summary.verdict === undefined
     return withProblemReport(summary, report)
+  }
+
+  /** True once for each change of the status, so that a verdict that never fits cannot use up the quota. */
+  #requestsVerdict(): boolean {
+    if (!this.#isVerdictMissing || this.#suppliedFor === this.#outline) return false
+    this.#suppliedFor = this.#outline
+    return true
   }
 
   #judge(answer: StatusAnswer, config: ClusterConfig, now: number, wall: WallTime): void {

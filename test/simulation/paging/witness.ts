@@ -8,6 +8,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import { encodeSummary, parseSummary, type Summary } from "../../../protocol/witness/summaries.ts"
 import { expire, type Receipt, receive, type WitnessRecord } from "../../../worker/cluster/record.ts"
+import { verdictOfSite } from "../../../worker/cluster/verdicts.ts"
 import { evidenceOf } from "../../../worker/cluster/watch/evidence.ts"
 import { isOutdatedBy } from "../../../worker/portable/alerts/evidence.ts"
 import type { Incidents, PlacedEvent, Signal } from "../../../worker/portable/alerts/incident.ts"
@@ -49,6 +50,13 @@ export class PagingWitness {
     this.#cluster = config.name
     this.#record = record
     this.#receiver = receiver
+  }
+
+  /** The state that the dashboard shows for a site that is heard. */
+  verdictOf(site: string, now: WallTime): string {
+    const { configuration } = this
+    return verdictOfSite(site, { configuration, watch: this.#record.watch, heard: configuration.sites, now })
+      .state
   }
 
   receive(summary: Summary, now: WallTime): void {

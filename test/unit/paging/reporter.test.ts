@@ -23,6 +23,21 @@ it("[A23] a post that reports a lost node does not say where the services ran be
   expect(impactWith(1)).toBe("")
 })
 
+it("[A2] a verdict that no post can carry causes one more post, and not a series", () => {
+  const node = nodeInView(configOf("2x2"), [1, 2])
+  const host = { gate: { kind: "none" }, sockets: [], realtime: [], clock: { rights: "raw" } }
+  const answer = { status: statusOf(node, at(1200)), age_ms: 0, host } as unknown as StatusAnswer
+  const reporter = new ProblemReporter()
+  const view = node.view && { ring: node.view.ring, members: node.view.members }
+  const requests = [0, 2_000, 4_000, 6_000].map((now) => {
+    reporter.see(answer.status, now)
+    const isRequested = reporter.tick(() => answer, node.config, now, wallTime(now))
+    reporter.attachTo({ ...summaryOf(1), challenge: "known", view })
+    return isRequested
+  })
+  expect(requests).toEqual([false, true, false, false])
+})
+
 it("[W27] the witness learns that a unit is missing, but not its name", () => {
   const unable = [{ node: "n2", cause: "no-program", detail: "systemd cannot start payroll.service: masked" }]
   const answer = { status: { services: [{ unable }] } } as unknown as StatusAnswer
