@@ -4,7 +4,7 @@ import { basename, dirname, join } from "node:path"
 import * as v from "valibot"
 import { canonicalJson } from "../../../protocol/canonical.ts"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
-import { tryOr } from "../../../protocol/result.ts"
+import { reasonOf } from "../../../protocol/result.ts"
 import { sha256Hex } from "../../host/files/toml-file.ts"
 import { mirrorsIn } from "../directory/mirror-of.ts"
 import { isWithin, outermost, sharedMounts } from "../systemd/data/paths.ts"
@@ -21,6 +21,8 @@ export interface Inputs {
   readonly shared: readonly string[]
   /** What Compose itself reads. */
   readonly definitions: readonly string[]
+  /** Sentences about files that Compose reads too, but that are missing from `definitions`. */
+  readonly uncompared: readonly string[]
   /** The state of each path that is not mirrored: `missing`, `directory` or a checksum. */
   readonly contents: Readonly<Record<string, string>>
   /** Of `contents`, the images, and the resolved mounts and ports. */
@@ -58,7 +60,7 @@ export async function inputsOf(
   const directories = outermost(writable)
   const isMirrored = (path: string): boolean => directories.some((top) => isWithin(path, top))
   const named = await Promise.all(tool.files.map(filesNamedIn))
-  const definitions = [...tool.files, join(tool.directory, ".env"), ...named.flat()]
+  const definitions = [...tool.files, join(tool.directory, ".env"), ...named.flatMap(({ paths }) => paths)]
   const contents: Record<string, string> = {}
   for (const path of [...definitions, ...stack.files, ...readOnly, ...files]) {
     const real = await realOf(path)
@@ -78,6 +80,7 @@ export async function inputsOf(
     writableFiles: [...new Set(files)].filter((path) => path in contents),
     shared: outermost(shared),
     definitions,
+    uncompared: named.flatMap(({ uncompared }) => uncompared),
     contents,
     digest: sha256Hex(canonicalJson([contents, Object.fromEntries(services)])).slice(0, 16),
   }
@@ -109,33 +112,57 @@ async function contentOf(path: string, entries: { left: number }): Promise<strin
 }
 
 const reference = v.union([v.string(), v.object({ path: v.union([v.string(), v.array(v.string())]) })])
-const references = v.optional(v.union([v.array(reference), reference]), [])
+const references = v.nullish(v.union([v.array(reference), reference]), [])
 const referringSchema = v.object({
   include: references,
   services: v.optional(
     v.record(
       v.string(),
-      v.object({
-        env_file: references,
-        extends: v.optional(v.union([v.string(), v.object({ file: v.optional(v.string()) })])),
-      }),
+      v.nullable(
+        v.object({
+          env_file: references,
+          extends: v.optional(v.union([v.string(), v.object({ file: v.optional(v.string()) })])),
+        }),
+        {},
+      ),
     ),
     {},
   ),
 })
 
-/** Resolving removes the names of these files. A name with a variable is left out. */
-async function filesNamedIn(file: string): Promise<readonly string[]> {
+interface NamedFiles {
+  readonly paths: readonly string[]
+  readonly uncompared: readonly string[]
+}
+
+/** Resolving removes the names of these files, so they are read from the file as it was written. */
+async function filesNamedIn(file: string): Promise<NamedFiles> {
   // Compose's own tags, such as `!reset`, do not change which files are read.
   const text = (await readFile(file, "utf8")).replaceAll(/(?<=\s)!(reset|override)\b/g, "")
-  const documents = tryOr(() => v.parse(v.array(v.nullable(referringSchema, {})), documentsIn(text)), [])
+  let names: readonly string[]
+  try {
+    names = namesIn(text)
+  } catch (cause) {
+    const [reason] = reasonOf(cause).split("\n")
+    const sentence = `Quorumbeat cannot tell which other files ${file} names (${reason}). Check that each env_file, include and extends file is the same on all nodes`
+    return { paths: [], uncompared: [sentence] }
+  }
+  const hasVariable = (name: string): boolean => name.includes("$")
+  return {
+    paths: names.filter((name) => !hasVariable(name)).map((name) => pathOf(name, dirname(file))),
+    uncompared: [...new Set(names.filter(hasVariable))].map(
+      (name) =>
+        `${file} names the file ${name} with a variable, so that file is not compared. Check that it is the same on all nodes`,
+    ),
+  }
+}
+
+function namesIn(text: string): readonly string[] {
+  const documents = v.parse(v.array(v.nullable(referringSchema, {})), documentsIn(text))
   const services = documents.flatMap((document) => Object.values(document.services))
   return [
     ...documents.flatMap(({ include }) => include),
     ...services.flatMap(({ env_file }) => env_file),
     ...services.flatMap((service) => (typeof service.extends === "object" && service.extends.file) || []),
-  ]
-    .flatMap((each) => (typeof each === "string" ? each : each.path))
-    .filter((name) => !name.includes("$"))
-    .map((name) => pathOf(name, dirname(file)))
+  ].flatMap((each) => (typeof each === "string" ? each : each.path))
 }

@@ -109,6 +109,7 @@ export async function surveyStack(
     ],
     dangers: dangersOf(reading, containers),
     warnings: [
+      ...inputs.uncompared,
       ...inputs.writableFiles.map(
         (path) =>
           `${path} is a single file, which is not mirrored. If the container changes it, mount its directory`,
