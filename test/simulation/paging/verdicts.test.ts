@@ -24,7 +24,7 @@ describe.each([
     const { node } = world.host(coordinator)
     if (node === undefined) throw new Error("the coordinator does not run")
     report({ node, now: node.steppedAt, effects: [] }, "node-late", node.self.name, "")
-    world.event(coordinator, { kind: "deadline-reached" })
+    world.event(node.self.id, { kind: "deadline-reached" })
     world.run(200)
     expect(shown()).toBe("unknown")
     cluster.run(15)

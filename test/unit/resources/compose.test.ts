@@ -95,6 +95,7 @@ const survey: StackSurvey = {
   images: { web: image },
   grace: 10_000,
   writableFiles: [],
+  uncompared: [],
   shared: [],
   definitions: [],
   refusals: [],
