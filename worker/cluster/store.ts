@@ -332,8 +332,8 @@ export class ClusterStore {
     this.#dependencies.incidents().take(events, evidence, now)
   }
 
-  #evidence({ watch }: WitnessRecord, configuration: WitnessConfiguration): Evidence {
-    return evidenceOf(watch, configuration, {
+  #evidence(record: WitnessRecord, configuration: WitnessConfiguration): Evidence {
+    return evidenceOf(record, configuration, {
       isEachEventNew: true,
       isOutdated: (event) => {
         const origin = originOf(event.id)

@@ -109,7 +109,7 @@ export class PagingWitness {
     const cluster = this.#cluster
     const signals = events.filter(({ id }) => !this.#events.has(id)).map((event) => ({ event, cluster }))
     for (const { event } of signals) this.#events.set(event.id, event)
-    const evidence = evidenceOf(this.#record.watch, this.configuration, {
+    const evidence = evidenceOf(this.#record, this.configuration, {
       isEachEventNew: true,
       isOutdated: (event) => isOutdatedBy(event, this.#events.values()),
     })

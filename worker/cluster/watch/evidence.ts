@@ -22,6 +22,7 @@ import {
 import { nameOfNode } from "../../portable/alerts/places.ts"
 import { withProblems } from "../../portable/alerts/problems.ts"
 import type { WitnessConfiguration } from "../../portable/arbiter/configuration.ts"
+import { type CopyWatch, copiedNodes, noCopies } from "../../portable/arbiter/copies.ts"
 import { currentLists } from "./problems.ts"
 import type { Watch } from "./sites.ts"
 
@@ -67,11 +68,17 @@ export function siteReport({ node, state, verdict }: Summary, now: WallTime): Si
 
 /** All that the witness knows about conditions. `ofEvents` is the part that needs its stored events. */
 export function evidenceOf(
-  watch: Watch,
+  { watch, copies = noCopies }: { readonly watch: Watch; readonly copies?: CopyWatch | undefined },
   configuration: WitnessConfiguration,
   ofEvents: Omit<Evidence, "standing">,
 ): Evidence {
-  const standing = (condition: Condition): ConditionState => conditionStateOf(condition, watch, configuration)
+  // The nodes learn of a copy from the witness, and forget it with each view, so their lists cannot end it.
+  const copied = copiedNodes(copies).map((node) => nameOfNode(configuration, node))
+  const standing = (condition: Condition): ConditionState => {
+    const state = conditionStateOf(condition, watch, configuration)
+    const isCopied = condition.kind === "node-copied" && copied.includes(condition.labels.node)
+    return isCopied && state !== "removed" ? "lasts" : state
+  }
   const accuserOf: Evidence["accuserOf"] = ({ id, subject, cause }) => {
     const sender = configuration.nodes.find(({ node }) => node === originOf(id)?.node)
     const lost = configuration.nodes.find(({ node }) => nameOfNode(configuration, node) === subject)

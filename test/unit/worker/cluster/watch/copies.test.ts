@@ -1,10 +1,13 @@
 import { describe, expect, test } from "vitest"
+import { createRandom } from "../../../../../node-agent/core/step/random.ts"
 import { registrationOf } from "../../../../../protocol/configuration/registration.ts"
 import { incarnation, nodeId, wallTime } from "../../../../../protocol/units.ts"
 import type { Summary } from "../../../../../protocol/witness/summaries.ts"
 import { newRecord, receive, type WitnessRecord } from "../../../../../worker/cluster/record.ts"
 import { recalled } from "../../../../../worker/cluster/watch/sites.ts"
 import { parseConfiguration } from "../../../../../worker/portable/arbiter/configuration.ts"
+import { describePage, SimulatedReceiver } from "../../../../simulation/paging/receiver.ts"
+import { PagingWitness } from "../../../../simulation/paging/witness.ts"
 import { configOf } from "../../../../support/layouts.ts"
 
 const config = configOf("1x2")
@@ -109,4 +112,23 @@ describe("a witness that hibernates between posts", () => {
     expect(post(202, survivor).answer).toBe("taken")
     expect(events).toEqual(["node-copied", "node-copy-gone"])
   })
+})
+
+test("[CP4] the incident lasts while the witness knows of the copy, although a new view lists it late", () => {
+  const receiver = new SimulatedReceiver(createRandom(1), () => undefined)
+  const witness = new PagingWitness(config, newRecord("w", wallTime(0)), receiver)
+  const listed = { kind: "node-copied", subject: "n2", text: "", since_ms: 0, lasting: true }
+  const told: string[] = []
+  for (let second = 0; second < 300; second += 2) {
+    const now = wallTime(1_000 * second)
+    // The copy is shut down after a minute. The members then form a view that has not heard of it yet.
+    const isListed = (second >= 10 && second < 60) || (second >= 120 && second < 130)
+    const problems = { open: isListed ? [listed] : [], complete: true, outages: [], impact: "" }
+    witness.receive({ ...summaryOf(pair, second + 1), problems }, now)
+    if (second < 60) witness.receive(summaryOf(copy, second + 1), now)
+    witness.page(now)
+    if (second === 130) told.push(...receiver.received.map(describePage))
+  }
+  expect(told).toEqual(["trigger: node-copied node n2"])
+  expect(receiver.received.map(describePage)).toEqual([...told, "resolve: node-copied node n2"])
 })
