@@ -411,7 +411,11 @@ export const catalogue = catalogueOf({
   }),
   "witness-confirmed": ends(["witness-restored"], "witness", "was confirmed after its restore"),
   "witness-accepted": ends(["witness-quarantined"], "witness", "was accepted by an operator"),
-  "witness-known": ends(["witness-quarantined"], "witness", "was replaced by the one this cluster trusts"),
+  "witness-known": ends(
+    ["witness-quarantined"],
+    "witness",
+    "is no longer quarantined: the trusted witness answers",
+  ),
   "witness-rolled-back": happens("critical", "lease", "was rolled back at the witness", {
     advice: acceptWitness,
     despiteSilentSite: true,

@@ -118,6 +118,26 @@ test("[W6] [V12] a site that lost its pin trusts no witness after a restart eith
   expect(world.violations).toEqual([])
 })
 
+test("[W6] a node that learns the pin from its peer ends the alert about its quarantine", () => {
+  const world = worldOf(calmCluster(2, 1))
+  world.start()
+  world.run(10_000)
+  world.kill(1)
+  world.loseDisk(1)
+  world.cut(1, 2)
+  world.start(1)
+  expect(world.runUntil(() => world.core(1).witness.quarantine === "no-pin", 60_000)).toBe(true)
+  world.heal()
+  world.run(10_000)
+  const events = world.core(1).recent.filter(({ kind }) => /^witness-(quarantined|known)$/.test(kind))
+  const subject = world.witness.state.witness.slice(0, 8)
+  expect(events).toMatchObject([
+    { kind: "witness-quarantined", subject },
+    { kind: "witness-known", subject },
+  ])
+  expect(world.violations).toEqual([])
+})
+
 test("[V12] votes come back where the witness was never met", () => {
   const world = worldOf(calmCluster(3, 1))
   for (const id of [1, 2, 3]) world.cut(id, "@witness")
