@@ -10,6 +10,7 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { viewStanding } from "../../../protocol/configuration/votes.ts"
 import { after, elapsed, type Instant, type NodeId } from "../../../protocol/units.ts"
+import { peerIncarnation } from "../link/session.ts"
 import { enterGather } from "../ring/membership.ts"
 import { type CommandResult, refused } from "../step/effects.ts"
 import { log } from "../step/step.ts"
@@ -21,14 +22,17 @@ export function addedNodeOf({ config, configuration }: ChangeState): Configurati
   return configuration.addedNode?.outdated === config.checksum ? configuration.addedNode : undefined
 }
 
-/** Checks the hello of an unknown node, if one has arrived in this step. */
-export function yieldToAddedNode(step: ChangeStep): void {
+/**
+ * Checks the hello of an unknown node, if one has arrived in this step. Returns true if this node yields to
+ * it now, and has to stop its services.
+ */
+export function yieldToAddedNode(step: ChangeStep): boolean {
   const { node, now } = step
   const { config, configuration, links, self, membership, leaving, view } = node
   const { id, at, inUse } = links.stranger ?? {}
-  if (id === undefined || at !== now || inUse === undefined || addedNodeOf(node) !== undefined) return
+  if (id === undefined || at !== now || inUse === undefined || addedNodeOf(node) !== undefined) return false
   // The change that is in progress here may be the one that adds the node.
-  if ((configuration.prepared ?? configuration.adopting ?? view?.joint) !== undefined) return
+  if ((configuration.prepared ?? configuration.adopting ?? view?.joint) !== undefined) return false
   const { version, isQuorate } = inUse
   // Files that were edited during a full cluster stop may all have the same version.
   const isCompeting = isQuorate && version >= config.version
@@ -37,11 +41,12 @@ export function yieldToAddedNode(step: ChangeStep): void {
   // A node without a majority may simply have been away, and gets the newer configuration from its peers.
   const members = membership.kind === "operational" ? (view?.members ?? []) : []
   const isRingOutdated = isQuorate && version > config.version && hasMajority(node, members)
-  if (!(isRingOutdated || (hasMajority(node, [self.id]) && (isCompeting || isNewer)))) return
+  if (!(isRingOutdated || (hasMajority(node, [self.id]) && (isCompeting || isNewer)))) return false
   node.configuration = { ...configuration, addedNode: { id, version, outdated: config.checksum } }
   log(step, "error", "configuration-outdated", { node: id, version })
   if (membership.kind !== "booting" && leaving !== "departed")
     enterGather(step, "configuration-outdated", undefined)
+  return true
 }
 
 function hasMajority({ config, self }: ChangeState, members: readonly NodeId[]): boolean {
@@ -89,6 +94,19 @@ export function refusalOfRestored(
     "no-witness",
     "the witness does not know this node, so it was probably removed from the cluster: see quorumbeat status",
   )
+}
+
+/**
+ * An unknown node with quorum and a newer configuration, while no peer has answered since this agent's start.
+ * Only a peer or the witness could bring that configuration, and all peers may have been replaced. This is
+ * for the status, and no right depends on it.
+ */
+export function successorOfPeers(node: ChangeState, now: Instant): ReturnType<typeof rivalOf> {
+  const { config, links, peers, sessions } = node
+  const rival = rivalOf(node, now)
+  if (rival === undefined || rival.version <= config.version || !links.stranger?.inUse?.isQuorate)
+    return undefined
+  return [...peers.keys()].every((id) => peerIncarnation(sessions, id) === undefined) ? rival : undefined
 }
 
 /** An unknown node that is still calling, and has quorum or a newer configuration. */

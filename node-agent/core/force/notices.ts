@@ -43,7 +43,7 @@ import { hasQuorum } from "../quorum/rights.ts"
 import { enterGather } from "../ring/membership.ts"
 import { awaitRightsOf } from "../ring/old-leases.ts"
 import { setPeer } from "../ring/peers.ts"
-import { giveUp, isFollowed } from "../service/activations.ts"
+import { giveUpAll } from "../service/activations.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
 import { forgetHeld, forgetUptimeBefore, hold, noteActing, updateHeld } from "../step/force-changes.ts"
 import type { Force, HeldForce, PastForce } from "../step/force-state.ts"
@@ -388,8 +388,7 @@ export function onForceOver(
  */
 function beginUndo(step: ServiceStep, undoneBy: number, outcome: PastForce["outcome"]): void {
   const { node } = step
-  for (const activation of node.activations.values())
-    if (isFollowed(activation)) giveUp(step, activation, `the forced quorum is ${outcome}`)
+  giveUpAll(step, `the forced quorum is ${outcome}`)
   updateHeld(node, { undoneBy, unmet: [...node.peers.keys()] })
   enterGather(step, "force-ended", undefined)
 }

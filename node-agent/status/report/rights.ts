@@ -1,7 +1,7 @@
 /** The part of the status that says what a node may do: its ring lease, its quorum and its tickets. */
 
 import { type Instant, type NodeId, remaining } from "../../../protocol/units.ts"
-import { addedNodeOf } from "../../core/configuration/added-node.ts"
+import { addedNodeOf, successorOfPeers } from "../../core/configuration/added-node.ts"
 import { hasQuorum, quorumUntil } from "../../core/quorum/rights.ts"
 import { quorumVoteFreeIn } from "../../core/quorum/watch.ts"
 import type { NodeState } from "../../core/state.ts"
@@ -30,7 +30,7 @@ export function rightsStatus(node: NodeState, now: Instant): RightsStatus {
   const { view } = node
   const until = quorumUntil(node)
   const forgetful = view?.recordLost.filter((id) => !view.voters.includes(id)) ?? []
-  const added = addedNodeOf(node)
+  const added = addedNodeOf(node) ?? (hasQuorum(node, now) ? undefined : successorOfPeers(node, now))
   const by =
     view === undefined || view.standing.kind === "minority" ? "nobody" : standings[view.standing.kind]
   return {

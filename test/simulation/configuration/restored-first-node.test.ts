@@ -1,8 +1,9 @@
 /** [LC32] The first node returns with the files from before the others joined. */
 import { expect, test } from "vitest"
 import { judge, reasonsOf } from "../../../node-agent/status/verdict/verdict.ts"
-import { accepted, parse } from "../../support/config-builder.ts"
+import { accepted, type Plain, parse } from "../../support/config-builder.ts"
 import { apply, change, changeableWorld, cluster } from "../../support/configurations.ts"
+import { answerStrangers } from "../force/strangers.ts"
 import { ledger } from "../replicas/setup.ts"
 import { answerAt } from "../world/status.ts"
 import {
@@ -58,6 +59,28 @@ test("[LC32] a node without a record still takes the newer configuration from th
   expect(world.core(1).configuration.addedNode).toBeDefined()
   world.heal()
   expect(world.runUntil(() => world.core(1).view?.members.length === 2, 60_000)).toBe(true)
+  expect(world.violations).toEqual([])
+})
+
+test("[LC32] a node whose peers were all replaced while it was off is told what to do", () => {
+  const { node: nodes } = cluster(5, 1, {}) as { readonly node: readonly Plain[] }
+  const world = changeableWorld({ ...cluster(5, 9, {}), node: nodes.slice(2) }, 1)
+  answerStrangers(world)
+  const current = world.config
+  world.host(3).config = accepted(parse(cluster(3, 1, {})))
+  world.start(4)
+  world.start(5)
+  world.run(30_000)
+  world.start(3)
+  world.run(10_000)
+  const verdict = judge(answerAt(world, 3))
+  expect(reasonsOf(verdict).join()).toContain("its configuration is outdated")
+  expect(verdict.faults.map(({ fix }) => fix).join()).toContain("copy cluster.toml")
+  world.kill(3)
+  world.loseDisk(3)
+  world.host(3).config = current
+  world.start(3)
+  expect(world.runUntil(() => judge(answerAt(world, 3)).state === "healthy", 120_000)).toBe(true)
   expect(world.violations).toEqual([])
 })
 

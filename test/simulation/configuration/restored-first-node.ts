@@ -117,6 +117,18 @@ function getsNetworkLate(world: World): string | undefined {
   return `${world.active(ledger)}` === owner ? undefined : `the service runs on ${world.active(ledger)}`
 }
 
+/** n1 runs the service while it hears nobody. It must not use the rest of its lease once it knows better. */
+function stopsAtHello(world: World): string | undefined {
+  world.tolerate(() => true)
+  world.cut(1, 2)
+  world.start(1)
+  if (!world.runUntil(() => runsOnFirst(world), 30_000)) return "n1 did not start the service"
+  world.heal()
+  world.cut(1, "@witness")
+  if (!world.runUntil(() => world.core(1).configuration.addedNode !== undefined, 10_000)) return "no hello"
+  return world.core(1).activations.get(ledger)?.right === undefined ? undefined : "n1 keeps its right"
+}
+
 /** The cluster has removed n1, so no node calls it, and the witness refuses it. */
 export function bootsAfterRemoval(world: World, isWitnessLost = false): string | undefined {
   const [, second] = cluster(2, 4).node as readonly Plain[]
@@ -166,6 +178,7 @@ export const restoreSchedules = {
     layout,
     play: () => getsNetworkLate(reverted({ ...usual, grownBy: "files" })),
   },
+  "first-node-reverted-running": { layout, play: () => stopsAtHello(reverted(usual)) },
   "first-pair-reverted": { layout, play: () => pairReturns(1, 10_000) },
   "first-node-removed": { layout, play: () => bootsAfterRemoval(reverted(usual)) },
   "first-node-removed-witness-lost": { layout, play: () => bootsAfterRemoval(reverted(usual), true) },
@@ -226,6 +239,12 @@ export const restoreMutations: readonly Mutation[] = [
     "[LC32] several nodes that have a majority together yield too",
     [rules, "isQuorate && version > config.version && hasMajority(node, members)", "false"],
     "first-pair-reverted",
+  ),
+  without(
+    "added-node-lease-used-up",
+    "[LC32] a node that yields stops its services at once",
+    ["node.ts", 'giveUpAll(step, "its configuration is outdated")', "undefined"],
+    "first-node-reverted-running",
   ),
   without(
     "removed-first-node-acts",

@@ -40,7 +40,7 @@ export const quorumProblems = {
     text: ({ id, version }, from) =>
       `${from.node} may not run services, because its configuration is outdated: it lacks the node with id ${id}, which was heard with version ${version}`,
     fix: () =>
-      "This machine was probably restored from before that node joined. Stop the agent, copy cluster.toml from that node, delete state.json, and start the agent. If that node no longer belongs to the cluster, stop its agent instead, and restart the agent here.",
+      "This machine was probably restored from before that node joined, or was off while all its peers were replaced. Stop the agent, copy cluster.toml from that node, delete state.json, and start the agent. If that node no longer belongs to the cluster, stop its agent instead, and restart the agent here.",
     paging: pages("voice-lost", thisSite),
   }),
   "record-outdated": entry<{ peer: string }>({
