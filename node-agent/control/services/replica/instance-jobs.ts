@@ -73,6 +73,8 @@ export class InstanceJobs {
   #hold: "reinit" | "release" | undefined
   /** The primary is down on purpose, for a limited time. */
   #isReturning = false
+  /** How often a job has taken the primary down. */
+  #downs = 0
   /** Why the primary was not promoted again. */
   #refusal: { readonly text: string; readonly retryAt: number } | undefined
   /** The position of the primary when it went down in maintenance, where its data may have been replaced. */
@@ -139,9 +141,10 @@ export class InstanceJobs {
   /** Checks the primary. One that was started by hand in maintenance is a replica, and is promoted again. */
   async checkPrimary(find: () => Promise<RoleFinding>): Promise<RoleFinding> {
     const before = this.#job
+    const downs = this.#downs
     const found = this.#isReturning ? undefined : await find()
-    // A job has begun or ended during the check.
-    if (found === undefined || this.#job !== before) return { kind: "primary" }
+    // During the check, a job has begun, has taken the primary down or has ended.
+    if (found === undefined || this.#job !== before || this.#downs !== downs) return { kind: "primary" }
     const { operations } = this.#replica
     const epoch = this.#kept.written()?.epoch
     const mayReturn = !this.#isMaintained && epoch !== undefined && epoch !== this.#failedEpoch
@@ -298,6 +301,7 @@ export class InstanceJobs {
       if (epoch === undefined) throw new Error("it has no open primary")
       const timeout = AbortSignal.timeout(timeLimit)
       this.#isReturning = true
+      this.#downs += 1
       this.#noteDown(text)
       try {
         await work({ epoch, deadline: monotonicNow() }, AbortSignal.any([signal, timeout]))

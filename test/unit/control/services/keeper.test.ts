@@ -12,7 +12,7 @@ import {
   type ReplicaOrder,
 } from "../../../../node-agent/core/step/replica.ts"
 import { monotonicNow, nanosecondsOf } from "../../../../node-agent/host/kernel/clock.ts"
-import type { ReplicaResource } from "../../../../node-agent/resources/replica.ts"
+import type { Operations, ReplicaResource } from "../../../../node-agent/resources/replica.ts"
 import { failureOf } from "../../../../node-agent/resources/resource.ts"
 import type { NodeStatus } from "../../../../node-agent/status/report/status.ts"
 import { after, millis, nodeId, siteId } from "../../../../protocol/units.ts"
@@ -351,7 +351,7 @@ test("[DR2] while a service without a right stops, a disk holds no write back", 
 })
 
 /** Records the verbs behind operators' commands in `verbs`. */
-function operationsOf(verbs: string[]): Pick<ReplicaResource, "operations"> {
+function operationsOf(verbs: string[]): { operations: Operations } {
   const record = (verb: string) => async () => void verbs.push(verb)
   const release = async () => String(verbs.push("release"))
   const [restart, reopen, reinit] = [record("restart"), record("reopen"), record("reinit")]
@@ -390,6 +390,37 @@ test.each([
     keeper.end()
   },
 )
+
+test("[RS32] a check that began while a restart was being prepared does not fail the primary", async () => {
+  const prepared = Promise.withResolvers<void>()
+  const shutDown = Promise.withResolvers<void>()
+  const started = Promise.withResolvers<void>()
+  let isOpen = false
+  const { keeper, told } = keeperOf({
+    operations: {
+      ...operationsOf([]).operations,
+      restart: () => {
+        shutDown.resolve()
+        return started.promise
+      },
+    },
+    prepare: () => prepared.promise,
+    position: async () => ({ epoch: right.epoch, offset: 9 }),
+    monitor: async () => (isOpen ? shutDown.promise.then(() => ({ kind: "stopped" })) : { kind: "replica" }),
+  })
+  onTestFinished(() => keeper.end())
+  keeper.follow(waitFor("0.1.1"))
+  await keeper.primary.start(right, signal)
+  await eventually(() => told.find(({ kind }) => kind === "progress"))
+  isOpen = true
+  keeper.jobs.begin("restart")
+  const check = keeper.primary.monitor(right.epoch)
+  prepared.resolve()
+  expect(await check).toEqual({ kind: "running" })
+  started.resolve()
+  await eventually(() => keeper.jobs.report.job?.state === "done" || undefined)
+  expect(await keeper.primary.monitor(right.epoch), "a later check counts").toEqual({ kind: "stopped" })
+})
 
 test("[RS31] a stopped replica is started only after maintenance", async () => {
   const { keeper, verbs } = keeperOf()
