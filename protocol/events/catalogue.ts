@@ -372,6 +372,12 @@ export const catalogue = catalogueOf({
     advice:
       "Uninstall Quorumbeat on that machine, and check that it runs no service. If you cannot reach it, run `quorumbeat key rotate`.",
   }),
+  "removed-node-active": happens("critical", "node", "was removed from the cluster, but runs a service", {
+    advice:
+      "The service may be running twice. Power off the removed machine, and then check the service's data.",
+    manual: "how-to/operate/nodes.md#if-a-removed-machine-returns",
+    despiteSilentSite: true,
+  }),
   "operator-command": noted("cluster", "was given a command", { history: "omit" }),
 
   // The witness and its notifications.

@@ -6,6 +6,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import type { AlertTables } from "../alert-service/tables.ts"
 import { waitAtMost } from "../common/background.ts"
+import type { RemovedNode } from "../portable/arbiter/configuration.ts"
 import { dayMs } from "./meter.ts"
 
 export interface NodeKey {
@@ -18,6 +19,8 @@ export interface Access {
   readonly keys: readonly NodeKey[]
   /** The SHA-256 of each credential. */
   readonly credentials: readonly string[]
+  /** Removed nodes whose keys were not revoked. They can only cause an alert (SPEC W33). */
+  readonly removed?: readonly RemovedNode[] | undefined
 }
 
 const setting = "access_sent"

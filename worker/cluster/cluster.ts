@@ -22,6 +22,7 @@ import type { Place } from "../common/place.ts"
 import { planOf } from "../common/plan.ts"
 import { namesIn } from "../portable/alerts/places.ts"
 import { parseConfiguration } from "../portable/arbiter/configuration.ts"
+import { withRemovedNodes } from "../portable/arbiter/removed-nodes.ts"
 import { type Access, AccessCopy, type NodeKey } from "./access.ts"
 import { administer } from "./administration.ts"
 import { Alarm, alarmLost, lingerMs, overdueMs } from "./alarm.ts"
@@ -46,6 +47,7 @@ import { ReplyKeys } from "./reply-keys.ts"
 import { Rivals } from "./rivals.ts"
 import { ClusterStore, type KnownCluster } from "./store.ts"
 import { deadManAt, forOtherWork, heardBefore, isDeadMan, withTimes } from "./watch/dead-man.ts"
+import { removedNodeEvents } from "./watch/removed-nodes.ts"
 
 /** Name of the instance that lists the clusters. No cluster can have this name. */
 export const registryName = ":registry"
@@ -154,7 +156,8 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
       return { kind: "refused", reason, detail: `the stored version is ${stored?.version}` }
     const outdated = whyOutdated(this.#store.deleted, parsed.value)
     if (outdated !== undefined) return { kind: "refused", reason: "configuration-older", detail: outdated }
-    const { record } = this.#store.configure(cluster, keepingDocument(stored, parsed.value))
+    const next = keepingDocument(stored, withRemovedNodes(stored, parsed.value))
+    const { record } = this.#store.configure(cluster, next)
     // No `await` separates the two writes, so the platform commits both or neither.
     if (invitation !== undefined) this.#credentials.acceptInvitation(invitation, readClock())
     if (invitation !== undefined && stored === undefined) this.#changes.clear()
@@ -212,6 +215,17 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
         : { kind: "reply" as const, payload: encodeReply({ ...outcome.reply, shedding, refused }) }
     })
     return { kind: "answered", answers }
+  }
+
+  /** Reports the services that a removed node's document shows as running (SPEC W33). */
+  async hearRemovedNode({ key, payload }: VerifiedDocument): Promise<boolean | undefined> {
+    return this.#store.serve(async ({ configuration: { removed_nodes: removed = [] } }) => {
+      if (!this.#access()?.removed?.some(({ public_key }) => public_key === key)) return true
+      const now = readClock()
+      this.#store.commitAlerts(now, () => removedNodeEvents(removed, payload, now))
+      await this.#alarm.keep()
+      return true
+    })
   }
 
   /**
@@ -434,10 +448,15 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   }
 
   #access(revoked = this.#revokedKeys()): Access | undefined {
-    const keys = this.#store.known?.configuration.nodes
-      .filter((node) => !revoked.includes(node.public_key))
-      .map((node) => ({ node: node.node, key: node.public_key }))
-    return keys && { keys, credentials: this.#credentials.hashes(readClock()) }
+    if (this.#store.known === undefined) return undefined
+    const { nodes, removed_nodes: removed } = this.#store.known.configuration
+    const isValid = ({ public_key }: { readonly public_key: string }) => !revoked.includes(public_key)
+    return {
+      keys: nodes.filter(isValid).map((node) => ({ node: node.node, key: node.public_key })),
+      credentials: this.#credentials.hashes(readClock()),
+      // The registry may be outside the cluster's jurisdiction, so it gets no names.
+      removed: removed?.filter(isValid).map(({ name: _, ...node }) => node),
+    }
   }
 
   async #copyAccess(how: "keep" | "keepInBackground", revoked?: readonly string[]): Promise<void> {

@@ -8,7 +8,7 @@ import { type ClusterWitness, registryName } from "../cluster/cluster.ts"
 import type { Directory, Listed } from "../cluster/registry.ts"
 import { readClock } from "../common/clock.ts"
 import type { Environment } from "../common/environment.ts"
-import type { KnownPlace, Place } from "../common/place.ts"
+import type { Place } from "../common/place.ts"
 import { doubtLimit, RateLimiter } from "./rate-limit.ts"
 
 type Deployment = Environment<ClusterWitness>
@@ -32,7 +32,7 @@ export function objectAt({ CLUSTER }: Deployment, { object, jurisdiction, locati
 }
 
 /** `undefined` if there is no such cluster. */
-async function placeOf(deployment: Deployment, cluster: string): Promise<KnownPlace | undefined> {
+export async function listingOf(deployment: Deployment, cluster: string): Promise<Listed | undefined> {
   return known.get(cluster) ?? (await lookUp(deployment, cluster))
 }
 
@@ -46,7 +46,7 @@ export async function askCluster<Answer>(
   cluster: string,
   ask: (object: ClusterStub, place: Place) => Promise<Answer | undefined>,
 ): Promise<Answer | undefined> {
-  const place = await placeOf(deployment, cluster)
+  const place = await listingOf(deployment, cluster)
   if (place === undefined) return undefined
   const answer = await ask(objectAt(deployment, place), place)
   if (answer !== undefined) return answer

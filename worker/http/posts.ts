@@ -17,6 +17,7 @@ import type { Place } from "../common/place.ts"
 import { askCluster, type ClusterStub, checkAccess, lookUp, objectAt } from "./clusters.ts"
 import { issuePass, type Pass, readPass, withdrawPass } from "./passes.ts"
 import { limitOf, postLimit, RateLimiter } from "./rate-limit.ts"
+import { reportRemovedNodes } from "./removed-nodes.ts"
 import {
   readHeader,
   replyKey,
@@ -58,7 +59,10 @@ export async function answerPost(
   const verified = passed?.verified ?? (await withRetry(() => verifyAll(environment, cluster, documents)))
   if (verified === undefined) return err("unknown-cluster")
   const genuine = verified.flatMap((each) => (each.kind === "ok" ? [each.value] : []))
-  if (genuine.length === 0 && verified[0]?.kind === "error") return verified[0]
+  if (genuine.length === 0 && verified[0]?.kind === "error") {
+    await reportRemovedNodes(environment, cluster, documents)
+    return verified[0]
+  }
   const limit = limitOf(environment.POSTS_PER_SECOND, postLimit)
   if (!posts.allows(cluster, limit, readClock())) return err("rate-limited")
   const ask: Ask = async (object) => await object.post(genuine, keys.length > 1 ? key.publicKey : undefined)

@@ -1,4 +1,4 @@
-// A machine begins alone. Others join it in quick succession, or it is removed and its first backup is restored.
+// A machine begins alone. Others join it in quick succession, or it is removed and an early backup is restored.
 
 import { join as joinPath } from "node:path"
 import { afterAll, beforeAll, expect, it } from "vitest"
@@ -53,9 +53,19 @@ async function join(name: MachineName): Promise<void> {
 }
 
 async function begin(options: string): Promise<void> {
-  await machines.must("a1", `quorumbeat init --cluster office --ip 10.0.0.50/24 ${options} --alone --yes`)
+  await machines.must("a1", `quorumbeat init --ip 10.0.0.50/24 ${options} --alone --yes`)
   await machines.must("a1", startAgent)
   await until("a1", "the service", isRunning)
+}
+
+async function copyCredential(name: MachineName): Promise<void> {
+  const credential = await machines.must("own", "cat ~/operator.credential")
+  await machines.must(name, `umask 077; echo '${credential.trim()}' >~/operator.credential`)
+}
+
+async function beginWithWitness(cluster: string): Promise<void> {
+  await copyCredential("a1")
+  await begin(`--cluster ${cluster} --witness https://witness.example --credential-file operator.credential`)
 }
 
 async function healthyWith(count: number): Promise<void> {
@@ -72,7 +82,7 @@ async function reinstall(name: MachineName): Promise<void> {
 }
 
 it("[V12] a third machine joins while the second one has no vote yet", async () => {
-  await begin("")
+  await begin("--cluster office")
   await join("a2")
   await until("a1", "a2 in the ring", ({ ring }) => ring?.members.length === 2)
   await join("a3")
@@ -81,9 +91,7 @@ it("[V12] a third machine joins while the second one has no vote yet", async () 
 
 it("[LC33] a removed machine with its first backup starts no service, until its witness is removed", async () => {
   for (const name of ["a1", "a2", "a3"] as const) await reinstall(name)
-  const credential = await machines.must("own", "cat ~/operator.credential")
-  await machines.must("a1", `umask 077; echo '${credential.trim()}' >~/operator.credential`)
-  await begin("--witness https://witness.example --credential-file operator.credential")
+  await beginWithWitness("office")
   const backup = joinPath(workplace.directory, "backup.tar")
   await machines.must("a1", `tar -C / -cf ${backup} etc/quorumbeat var/lib/quorumbeat`)
   await join("a2")
@@ -104,4 +112,38 @@ it("[LC33] a removed machine with its first backup starts no service, until its 
   await machines.must("a1", `sed '${edit}' /etc/quorumbeat/cluster.toml >next.toml`)
   await machines.must("a1", "quorumbeat config apply next.toml --yes")
   await until("a1", "the service", isRunning)
+})
+
+it("[W33] a removed pair that is restored from its backups raises a critical alert", {
+  timeout: 300_000,
+}, async () => {
+  const pair = ["a1", "a2"] as const
+  const backupOf = (name: MachineName): string => joinPath(workplace.directory, `${name}.tar`)
+  for (const name of [...pair, "a3"] as const) await reinstall(name)
+  await beginWithWitness("plant")
+  await join("a2")
+  await healthyWith(2)
+  for (const name of pair)
+    await machines.must(name, `tar -C / -cf ${backupOf(name)} etc/quorumbeat var/lib/quorumbeat`)
+  await join("a3")
+  await healthyWith(3)
+  for (const name of pair) await machines.must("a3", `quorumbeat node remove ${name} --yes`)
+  await until("a3", "the service", isRunning)
+  // Duplicate address detection would keep the pair from starting an address that is in use.
+  await machines.must("a3", "quorumbeat service stop address")
+  await copyCredential("a3")
+  const alerts = () => machines.must("a3", "quorumbeat alerts list --credential-file operator.credential")
+  const alert = "was removed from the cluster, but runs a service"
+  expect(await alerts()).not.toContain(alert)
+  for (const name of pair) {
+    await reinstall(name)
+    await machines.must(name, `tar -C / -xf ${backupOf(name)}`)
+    await machines.must(name, startAgent)
+  }
+  await until("a1", "the service on a removed node", isRunning)
+  let last = ""
+  await waitFor({ what: "the alert", limit: 60_000, interval: pace, instead: () => last }, async () => {
+    last = await alerts()
+    return last.includes(`node a1 ${alert}`) || undefined
+  })
 })

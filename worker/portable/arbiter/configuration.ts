@@ -28,6 +28,7 @@ export const configurationBytesMax = 65_536
 const sitesMax = 16
 const nodesMax = 64
 const ticketsMax = 32
+export const removedNodesMax = 32
 
 /** Rival claims arrive within one round trip (SPEC W10). */
 const arbitrationWindowDefault = millis(50)
@@ -49,6 +50,14 @@ const nodeEntrySchema = v.object({
   votes: v.optional(wholeSchema, 1),
 })
 
+const removedNodeSchema = v.object({
+  ...v.pick(nodeEntrySchema, ["node", "name", "public_key"]).entries,
+  /** The first version without the node. */
+  version: wholeSchema,
+})
+
+export type RemovedNode = v.InferOutput<typeof removedNodeSchema>
+
 const configurationSchema = v.object({
   version: v.pipe(wholeSchema, v.minValue(1)),
   checksum: v.pipe(v.string(), v.minLength(1), v.maxLength(128)),
@@ -68,6 +77,8 @@ const configurationSchema = v.object({
   document: v.optional(v.pipe(v.string(), v.maxLength(configurationDocumentMax))),
   /** The configuration without commands and secrets, for the What if page. Deflated JSON in base64. */
   simulated: v.optional(v.pipe(v.string(), v.maxLength(simulatedCharactersMax))),
+  /** Set by the witness, whatever a registration says (SPEC W33). */
+  removed_nodes: v.optional(listOf(removedNodeSchema, removedNodesMax)),
   receivers: v.optional(
     v.never("receivers belong in the alert rules: quorumbeat alerts apply FILE --credential-file FILE"),
   ),

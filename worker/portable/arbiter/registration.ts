@@ -12,6 +12,7 @@ import type { Registration, Reply, Summary } from "../../../protocol/witness/sum
 import { isOtherProposal, submissionOf } from "./admission.ts"
 import { parseConfiguration, type WitnessConfiguration } from "./configuration.ts"
 import type { LeaseEntry } from "./lease-rules.ts"
+import { withRemovedNodes } from "./removed-nodes.ts"
 
 /**
  * The configuration after this document; `undefined` if it does not change. Operator-only settings, for
@@ -68,7 +69,7 @@ function merged(
   const changes = objectOf(text)
   if (changes === undefined) return undefined
   const parsed = parseConfiguration(JSON.stringify({ ...stored, ...changes, document, simulated: undefined }))
-  return parsed.kind === "ok" ? parsed.value : undefined
+  return parsed.kind === "ok" ? withRemovedNodes(stored, parsed.value) : undefined
 }
 
 function objectOf(text: string): object | undefined {

@@ -1,0 +1,45 @@
+/** Tells a cluster's object about a refused post in which a removed node reports a running service (SPEC W33). */
+
+import type { ClusterWitness } from "../cluster/cluster.ts"
+import type { VerifiedDocument } from "../cluster/documents.ts"
+import { readClock } from "../common/clock.ts"
+import type { Environment } from "../common/environment.ts"
+import type { RemovedNode } from "../portable/arbiter/configuration.ts"
+import { strayServices } from "../portable/arbiter/removed-nodes.ts"
+import { askCluster, listingOf } from "./clusters.ts"
+import { RateLimiter, removedNodeLimit } from "./rate-limit.ts"
+import { readHeader, verifySummary } from "./signing.ts"
+
+/** Separate from the limit for posts, so that a removed machine cannot delay the cluster's votes. */
+const reports = new RateLimiter()
+
+/** Never throws, because the sender must get its refusal in any case (SPEC LC33). */
+export async function reportRemovedNodes(
+  environment: Environment<ClusterWitness>,
+  cluster: string,
+  documents: readonly string[],
+): Promise<void> {
+  try {
+    const removed = (await listingOf(environment, cluster))?.access?.removed ?? []
+    const signed = await Promise.all(documents.map((each) => signedByRemoved(removed, cluster, each)))
+    const found = signed.find((each) => each !== undefined && strayServices(removed, each.payload).length > 0)
+    if (found === undefined || !reports.allows(cluster, removedNodeLimit, readClock())) return
+    await askCluster(environment, cluster, async (object) => await object.hearRemovedNode(found))
+  } catch (error) {
+    console.error({ message: "a removed node could not be reported", error: String(error) })
+  }
+}
+
+async function signedByRemoved(
+  removed: readonly RemovedNode[],
+  cluster: string,
+  document: string,
+): Promise<VerifiedDocument | undefined> {
+  const header = readHeader(document, cluster)
+  if (header.kind === "error") return undefined
+  for (const { node, public_key: key } of removed.filter((each) => each.node === header.value.node)) {
+    const payload = await verifySummary(document, key)
+    if (payload.kind === "ok") return { payload: payload.value, node, key }
+  }
+  return undefined
+}
