@@ -35,6 +35,8 @@ const maxWorkers = isShort ? Math.min(2 * availableParallelism(), 6) : 6
 const native = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
   runner: "test/support/runner/native-runner.ts",
+  // The default of one second is too short for a process that yields to all others.
+  expect: { poll: { timeout: 20_000 } },
 }
 const forks: PoolRunnerInitializer = {
   name: "plain",
