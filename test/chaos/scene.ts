@@ -72,6 +72,7 @@ export class Scene {
         overlays: { "/run": ["*"] },
         setup: `[ ! -e "$0/${bootScript}" ] || sh -e "$0/${bootScript}"`,
       },
+      hasOwnConfigFiles: true,
       agentDisks: { bytes: 2 ** 26 },
       configure: (toml) => withPdu(withWitnessByName(toml), plan),
       alertRules: quickClearing,

@@ -40,6 +40,7 @@ export interface ClusterPlan extends ClusterSettings, LayoutPlan {
   readonly scheduling?: "auto" | "none"
   readonly wrapper?: AgentSettings["wrapper"]
   readonly agentOptions?: AgentSettings["options"]
+  readonly hasOwnConfigFiles?: boolean
   /** For the agent of a node and for the daemon of its service. */
   readonly environment?: AgentSettings["environment"]
   /** One for each node, of the same name. The caller removes them after the cluster has stopped. */
@@ -79,6 +80,7 @@ export class Cluster {
       wrapper: plan.wrapper,
       options: plan.agentOptions,
       environment: plan.environment,
+      hasOwnConfigFile: plan.hasOwnConfigFiles,
     }
     const daemons = plan.hasLedger === false ? [] : daemonsOf(layout, plan.environment)
     this.#daemons = [...new Set(daemons)]

@@ -27,7 +27,7 @@ import { createWorkplace, removeWorkplace, type Workplace } from "./workplace.ts
 
 export interface LabPlan
   extends Omit<ClusterSettings, "profile" | "timings">,
-    Pick<ClusterPlan, "links" | "agentDisks" | "alertRules"> {
+    Pick<ClusterPlan, "links" | "agentDisks" | "alertRules" | "hasOwnConfigFiles"> {
   readonly name: string
   /** Gives each node a machine. With `sites` in here, there is a WAN between the sites. */
   readonly machines?: Omit<MachinesPlan, "names" | "folder">
