@@ -6,7 +6,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import type { AlertTables } from "../alert-service/tables.ts"
 import { waitAtMost } from "../common/background.ts"
-import type { RemovedNode } from "../portable/arbiter/configuration.ts"
+import type { RemovedNode, WitnessConfiguration } from "../portable/arbiter/configuration.ts"
 import { dayMs } from "./meter.ts"
 
 export interface NodeKey {
@@ -21,6 +21,20 @@ export interface Access {
   readonly credentials: readonly string[]
   /** Removed nodes whose keys were not revoked. They can only cause an alert (SPEC W33). */
   readonly removed?: readonly RemovedNode[] | undefined
+}
+
+export function accessOf(
+  { nodes, removed_nodes: removed }: WitnessConfiguration,
+  revoked: readonly string[],
+  credentials: readonly string[],
+): Access {
+  const isValid = ({ public_key }: { readonly public_key: string }): boolean => !revoked.includes(public_key)
+  return {
+    keys: nodes.filter(isValid).map((node) => ({ node: node.node, key: node.public_key })),
+    credentials,
+    // The registry may be outside the cluster's jurisdiction, so it gets no names.
+    removed: removed?.filter(isValid).map(({ name: _, ...node }) => node),
+  }
 }
 
 const setting = "access_sent"

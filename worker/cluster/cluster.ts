@@ -23,7 +23,7 @@ import { planOf } from "../common/plan.ts"
 import { namesIn } from "../portable/alerts/places.ts"
 import { parseConfiguration } from "../portable/arbiter/configuration.ts"
 import { withRemovedNodes } from "../portable/arbiter/removed-nodes.ts"
-import { type Access, AccessCopy, type NodeKey } from "./access.ts"
+import { type Access, AccessCopy, accessOf, type NodeKey } from "./access.ts"
 import { administer } from "./administration.ts"
 import { Alarm, alarmLost, lingerMs, overdueMs } from "./alarm.ts"
 import { type Shortage, shortageEvents } from "./budget/account.ts"
@@ -448,15 +448,8 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   }
 
   #access(revoked = this.#revokedKeys()): Access | undefined {
-    if (this.#store.known === undefined) return undefined
-    const { nodes, removed_nodes: removed } = this.#store.known.configuration
-    const isValid = ({ public_key }: { readonly public_key: string }) => !revoked.includes(public_key)
-    return {
-      keys: nodes.filter(isValid).map((node) => ({ node: node.node, key: node.public_key })),
-      credentials: this.#credentials.hashes(readClock()),
-      // The registry may be outside the cluster's jurisdiction, so it gets no names.
-      removed: removed?.filter(isValid).map(({ name: _, ...node }) => node),
-    }
+    const { known } = this.#store
+    return known && accessOf(known.configuration, revoked, this.#credentials.hashes(readClock()))
   }
 
   async #copyAccess(how: "keep" | "keepInBackground", revoked?: readonly string[]): Promise<void> {

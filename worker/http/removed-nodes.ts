@@ -1,4 +1,4 @@
-/** Tells a cluster's object about a refused post in which a removed node reports a running service (SPEC W33). */
+/** Tells a cluster's object if a removed node's refused post shows a running service (SPEC W33). */
 
 import type { ClusterWitness } from "../cluster/cluster.ts"
 import type { VerifiedDocument } from "../cluster/documents.ts"
