@@ -373,7 +373,7 @@ export const catalogue = catalogueOf({
   }),
   "removed-node-active": happens("critical", "node", "was removed from the cluster, but runs a service", {
     advice:
-      "The service may be running twice. Power off the removed machine, and then check the service's data.",
+      "The service may be running twice. Power off the removed machines, and then check the service's data.",
     manual: "how-to/operate/nodes.md#if-a-removed-machine-returns",
     despiteSilentSite: true,
   }),

@@ -219,10 +219,11 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
 
   /** Reports the services that a removed node's document shows as running (SPEC W33). */
   async hearRemovedNode({ key, payload }: VerifiedDocument): Promise<boolean | undefined> {
-    return this.#store.serve(async ({ configuration: { removed_nodes: removed = [] } }) => {
+    return this.#store.serve(async ({ configuration }) => {
       if (!this.#access()?.removed?.some(({ public_key }) => public_key === key)) return true
       const now = readClock()
-      this.#store.commitAlerts(now, () => removedNodeEvents(removed, payload, now))
+      const events = removedNodeEvents(configuration, payload, this.#alerts.incidents.all, now)
+      if (events.length > 0) this.#store.commitAlerts(now, () => events)
       await this.#alarm.keep()
       return true
     })

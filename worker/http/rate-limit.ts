@@ -21,8 +21,8 @@ export const postLimit: Limit = { perSecond: 40, burst: 200 }
 export const requestLimit: Limit = { perSecond: 10, burst: 100 }
 /** How often requests that fit no known key or credential make an isolate ask the registry. */
 export const doubtLimit: Limit = { perSecond: 0.2, burst: 5 }
-/** For removed nodes that run services. One report in five minutes keeps their incident open. */
-export const removedNodeLimit: Limit = { perSecond: 1 / 300, burst: 3 }
+/** For each removed node that runs services. */
+export const removedNodeLimit: Limit = { perSecond: 1 / 60, burst: 1 }
 
 /** The bucket after one more request; `undefined` if the limit is reached. */
 export function take(

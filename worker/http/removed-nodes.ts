@@ -21,10 +21,15 @@ export async function reportRemovedNodes(
 ): Promise<void> {
   try {
     const removed = (await listingOf(environment, cluster))?.access?.removed ?? []
-    const signed = await Promise.all(documents.map((each) => signedByRemoved(removed, cluster, each)))
-    const found = signed.find((each) => each !== undefined && strayServices(removed, each.payload).length > 0)
-    if (found === undefined || !reports.allows(cluster, removedNodeLimit, readClock())) return
-    await askCluster(environment, cluster, async (object) => await object.hearRemovedNode(found))
+    for (const document of documents) {
+      const signed = await signedByRemoved(removed, cluster, document)
+      if (signed === undefined) continue
+      const due = strayServices(removed, signed.payload).filter(({ owner }) =>
+        reports.allows(`${cluster}/${owner.public_key}`, removedNodeLimit, readClock()),
+      )
+      if (due.length > 0)
+        await askCluster(environment, cluster, async (object) => await object.hearRemovedNode(signed))
+    }
   } catch (error) {
     console.error({ message: "a removed node could not be reported", error: String(error) })
   }

@@ -20,6 +20,11 @@ const entryOf = (cluster: TestCluster, id: number, key = cluster.node(id).key.pu
   public_key: key,
 })
 
+const viewOf = (first: number, second: number) => ({
+  ring: { representative: nodeId(first), incarnation: incarnation(1), sequence: 1 },
+  members: [nodeId(first), nodeId(second)],
+})
+
 async function change(cluster: TestCluster, version: number, nodes: readonly object[]): Promise<void> {
   const sites = [...new Set(nodes.map(({ site }: { site?: string }) => site))]
   const response = await cluster.configure({ version, sites, nodes, dead_man_ms: 3_600_000 })
@@ -49,6 +54,7 @@ async function report(
   const services = [{ name: serviceName("pump"), state, owner: nodeId(owner), epoch: epoch(1) }]
   const summary = cluster.node(1).summary([], {
     configuration: { version, checksum: "c0ffee" },
+    view: viewOf(1, 2),
     state: { voice: "held", tickets: [], nodes: [], services },
   })
   const response = await cluster.postRaw([await cluster.node(1).sign(summary, {}, key)])
@@ -77,7 +83,7 @@ it("[W33] one page names the removed node that runs a service, and is resolved a
     await time.run(minute, 20_000)
   }
   expect(pages.map(({ status }) => status)).toEqual(["trigger"])
-  expect(pages[0]?.body).toMatch(/n2 was removed from the cluster, but runs a service.*pump/)
+  expect(pages[0]?.body).toMatch(/n2 was removed from the cluster, but runs a service.*pump.*are running: n1/)
   expect(pages[0]?.body).toContain('"severity":"critical"')
   await time.run(20 * minute, minute)
   expect(pages.map(({ status }) => status)).toEqual(["trigger", "resolve"])
@@ -87,9 +93,8 @@ it("[W33] a removal by a live change is remembered through later versions", asyn
   const cluster = await TestCluster.create()
   const nodes = [11, 12].map((id) => ({ ...entryOf(cluster, id), name: undefined }))
   const text = JSON.stringify(cluster.configuration({ version: 2, nodes, removed_nodes: [] }))
-  const ring = { representative: nodeId(11), incarnation: incarnation(1), sequence: 1 }
   await cluster.node(11).post([], {
-    view: { ring, members: [nodeId(11), nodeId(12)] },
+    view: viewOf(11, 12),
     configuration: { version: 2, checksum: "c0ffee" },
     registration: { text, document: "", majorityAlone: true },
   })
@@ -98,11 +103,32 @@ it("[W33] a removal by a live change is remembered through later versions", asyn
   expect(await accused(cluster)).toEqual(["2"])
 })
 
-it("[W33] a removed node is also recognized when another machine has its id", async () => {
+it("[W33] a removed node is also recognized when another machine has its id and name", async () => {
   const cluster = await withoutSiteA()
   await change(cluster, 4, [entryOf(cluster, 1, (await generateKey()).publicKey)])
   expect(await report(cluster, { owner: 1 })).toContain("signature-invalid")
-  expect(await accused(cluster)).toEqual(["n1"])
+  expect(await accused(cluster)).toEqual(["n1 (the old machine, not the current n1)"])
+})
+
+it("[W33] a move to another removed node is reported at once", async () => {
+  const cluster = await withoutSiteA()
+  for (const owner of [2, 2, 2, 2, 1]) await report(cluster, { owner })
+  expect((await accused(cluster)).toSorted()).toEqual(["n1", "n2"])
+})
+
+it("[W33] an incident that is resolved by hand opens again within a minute", async () => {
+  const cluster = await withoutSiteA()
+  const open = async () => (await cluster.describe()).incidents.filter(({ state }) => state === "open")
+  const time = new VirtualTime(cluster)
+  await report(cluster)
+  await time.run(minute, 20_000)
+  await report(cluster)
+  expect(await accused(cluster), "an open incident needs no second event").toHaveLength(1)
+  await cluster.ask("POST", `/alerts/incidents/${(await open())[0]?.id}/resolve`, {})
+  expect(await open()).toEqual([])
+  await time.run(minute + 1_000, 20_000)
+  await report(cluster)
+  expect(await open()).toMatchObject([{ kind: "removed-node-active" }])
 })
 
 it("[W33] nothing is reported for a stopped service, a member's service or a forged post", async () => {

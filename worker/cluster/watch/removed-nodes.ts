@@ -1,27 +1,42 @@
 /** The events about removed nodes that run services (SPEC W33). Pure. */
 
 import type { WallTime } from "../../../protocol/units.ts"
-import type { PlacedEvent } from "../../portable/alerts/incident.ts"
+import { type Incident, isFiring, type PlacedEvent } from "../../portable/alerts/incident.ts"
 import { newEvent } from "../../portable/alerts/new-event.ts"
-import type { RemovedNode } from "../../portable/arbiter/configuration.ts"
+import { nameOfNode } from "../../portable/alerts/places.ts"
+import type { RemovedNode, WitnessConfiguration } from "../../portable/arbiter/configuration.ts"
 import { strayServices } from "../../portable/arbiter/removed-nodes.ts"
 
-/** Reports within this time are one event. */
-const repeatMs = 240_000
+const kind = "removed-node-active"
+/** An open incident gets another event this often, which keeps it open and costs little quota. */
+const repeatMs = 300_000
 
 /** One event for each removed node that runs services, according to the summary in `payload`. */
 export function removedNodeEvents(
-  removed: readonly RemovedNode[],
+  configuration: WitnessConfiguration,
   payload: string,
+  incidents: readonly Incident[],
   now: WallTime,
 ): readonly PlacedEvent[] {
-  const byOwner = Map.groupBy(strayServices(removed, payload), ({ owner }) => owner)
-  return [...byOwner].map(([{ node, name = String(node), version }, strays]) => {
-    const services = strays.map(({ service }) => service).join(", ")
-    return newEvent("removed-node-active", `${node}:${version}:${Math.floor(now / repeatMs)}`, {
-      subject: name,
-      at: now,
-      detail: `it runs ${services} under an outdated configuration, and version ${version} has removed it`,
-    })
+  const removed = configuration.removed_nodes ?? []
+  return strayServices(removed, payload).flatMap(({ owner, services, peers }) => {
+    const subject = nameOf(configuration, owner)
+    if (incidents.some((incident) => isRecent(incident, subject, now))) return []
+    const others = peers.map((peer) => nameOf(configuration, peer)).join(", ")
+    const detail =
+      `the old machine runs ${services.join(", ")}, although configuration version ${owner.version} removed it` +
+      (others === "" ? "" : `. Other removed machines that are running: ${others}`)
+    return newEvent(kind, `${owner.node}:${owner.version}:${now}`, { subject, at: now, detail })
   })
+}
+
+/** A current node may have the same name, and the page must not make anybody power that one off. */
+function nameOf(configuration: WitnessConfiguration, { node, name = String(node) }: RemovedNode): string {
+  const isTaken = configuration.nodes.some((each) => nameOfNode(configuration, each.node) === name)
+  return isTaken ? `${name} (the old machine, not the current ${name})` : name
+}
+
+function isRecent(incident: Incident, subject: string, now: WallTime): boolean {
+  if (incident.kind !== kind || incident.subject !== `node ${subject}` || !isFiring(incident)) return false
+  return now - (incident.beginnings.at(-1) ?? incident.since) < repeatMs
 }

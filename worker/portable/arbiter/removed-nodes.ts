@@ -1,11 +1,14 @@
 /** Remembers removed nodes, so that the witness can report one that still runs a service (SPEC W33). Pure. */
 
+import type { NodeId } from "../../../protocol/units.ts"
 import { parseSummary } from "../../../protocol/witness/summaries.ts"
 import { type RemovedNode, removedNodesMax, type WitnessConfiguration } from "./configuration.ts"
 
-export interface StrayService {
-  readonly service: string
+export interface StrayServices {
   readonly owner: RemovedNode
+  readonly services: readonly string[]
+  /** The other removed nodes in the owner's membership. */
+  readonly peers: readonly RemovedNode[]
 }
 
 /**
@@ -26,15 +29,17 @@ export function withRemovedNodes(
 }
 
 /** The services that run on removed nodes, according to a summary that one of those nodes has signed. */
-export function strayServices(removed: readonly RemovedNode[], payload: string): readonly StrayService[] {
+export function strayServices(removed: readonly RemovedNode[], payload: string): readonly StrayServices[] {
   const parsed = parseSummary(payload)
   if (parsed.kind === "error") return []
-  const summary = parsed.value
-  return summary.state.services.flatMap(({ name, state, owner: id }) => {
-    // Ids are reused. The summary means the first node with this id that was removed after its version.
-    const owner = removed.findLast(
-      ({ node, version }) => node === id && version > summary.configuration.version,
-    )
-    return state === "running" && owner !== undefined ? [{ service: name, owner }] : []
+  const { state, view, configuration } = parsed.value
+  // Ids are reused. The summary means the first node with this id that was removed after its version.
+  const withId = (id: NodeId | undefined): RemovedNode | undefined =>
+    removed.findLast(({ node, version }) => node === id && version > configuration.version)
+  const running = state.services.filter((service) => service.state === "running")
+  return [...Map.groupBy(running, ({ owner }) => withId(owner))].flatMap(([owner, services]) => {
+    if (owner === undefined) return []
+    const peers = (view?.members ?? []).filter((id) => id !== owner.node).flatMap((id) => withId(id) ?? [])
+    return { owner, services: services.map(({ name }) => name), peers }
   })
 }
