@@ -124,7 +124,7 @@ it("[W33] an incident that is resolved by hand opens again within a minute", asy
   await time.run(minute, 20_000)
   await report(cluster)
   expect(await accused(cluster), "an open incident needs no second event").toHaveLength(1)
-  await cluster.ask("POST", `/alerts/incidents/${(await open())[0]?.id}/resolve`, {})
+  await cluster.ask("POST", `/alerts/incidents/${(await open())[0]?.id}/resolve`, { by: "operator" })
   expect(await open()).toEqual([])
   await time.run(minute + 1_000, 20_000)
   await report(cluster)
