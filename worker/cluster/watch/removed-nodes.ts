@@ -24,7 +24,7 @@ export function removedNodeEvents(
     if (incidents.some((incident) => isRecent(incident, subject, now))) return []
     const others = peers.map((peer) => nameOf(configuration, peer)).join(", ")
     const detail =
-      `the old machine runs ${services.join(", ")}, although configuration version ${owner.version} removed it` +
+      `the old machine, which configuration version ${owner.version} removed, runs ${services.join(", ")}` +
       (others === "" ? "" : `. Other removed machines that are running: ${others}`)
     return newEvent(kind, `${owner.node}:${owner.version}:${now}`, { subject, at: now, detail })
   })
