@@ -30,7 +30,8 @@ export function take(
   { perSecond, burst }: Limit,
   now: WallTime,
 ): Bucket | undefined {
-  const gained = bucket === undefined ? burst : (Math.max(0, now - bucket.at) * perSecond) / 1_000
+  // A step back counts as time too. Otherwise an empty bucket would stay empty until the clock has caught up.
+  const gained = bucket === undefined ? burst : (Math.abs(now - bucket.at) * perSecond) / 1_000
   const tokens = Math.min(burst, (bucket?.tokens ?? 0) + gained)
   return tokens < 1 ? undefined : { tokens: tokens - 1, at: now }
 }

@@ -29,7 +29,7 @@ function bearing(credential: string): RequestInit {
 
 const guessed = `qb_${"0".repeat(8)}_${"0".repeat(64)}`
 
-/** Stops the clock, so that no bucket refills. Each test begins later than the one before. */
+/** Stops the clock, so that no bucket refills. Each test begins at another time than the one before. */
 let now = Date.now()
 function stopClock(laterMs = 60_000): void {
   now += laterMs
@@ -93,6 +93,19 @@ describe("[W21] a stranger", () => {
     })
     stopClock(5_000)
     await cluster.postRaw([forged])
+    await cluster.post([await cluster.node(1).sign(cluster.node(1).summary(), {}, key.privateKey)])
+  })
+
+  it("does not keep a new key out after the clock was set back", async () => {
+    stopClock(3_600_000)
+    const cluster = await TestCluster.create()
+    const forged = await forgedBy(cluster)
+    for (let post = 0; post <= doubtLimit.burst; post += 1) await cluster.postRaw([forged])
+    stopClock(-1_800_000)
+    const key = await generateKey()
+    const nodes = [{ node: 1, site: "a", public_key: key.publicKey }]
+    const changed = cluster.configuration({ version: 2, sites: ["a"], nodes })
+    await cluster.stub.configure(cluster.name, JSON.stringify(changed))
     await cluster.post([await cluster.node(1).sign(cluster.node(1).summary(), {}, key.privateKey)])
   })
 
