@@ -86,9 +86,9 @@ export function mayAttempt(limit: RateLimit, { perMinute, burst }: Traits, now: 
   const isOpen = limit.failures >= failuresToOpen
   if (isOpen && limit.trialAt > now)
     return later(limit.trialAt, `${limit.failures} failures in a row: ${limit.reason}`)
-  // A wall clock that was set back must not change the number of tokens.
-  const gained = (Math.max(0, now - limit.filledAt) * perMinute) / minuteMs
-  const tokens = Math.min(burst, limit.tokens + gained)
+  const gained = ((now - limit.filledAt) * perMinute) / minuteMs
+  // After the clock was set back, one attempt must be possible, because only an attempt stores the new time.
+  const tokens = gained < 0 ? Math.max(1, limit.tokens) : Math.min(burst, limit.tokens + gained)
   if (tokens < 1)
     return later(
       wallTime(Math.ceil(now + ((1 - tokens) * minuteMs) / perMinute)),

@@ -73,8 +73,8 @@ describe("rate", () => {
     expect(mayAttempt(limit, traits, permission.kind === "later" ? permission.at : now).kind).toBe("now")
   })
 
-  it("a clock that was set back neither refills the bucket nor blocks it for long", () => {
-    const limit = { ...freshLimit, filledAt: at(3_600_000), tokens: 1 }
+  it.each([0, 1])("a clock that was set back neither refills a bucket with %i nor blocks it", (tokens) => {
+    const limit = { ...freshLimit, filledAt: at(3_600_000), tokens }
     expect(mayAttempt(limit, traits, now)).toMatchObject({ kind: "now", limit: { tokens: 0, filledAt: now } })
   })
 })
