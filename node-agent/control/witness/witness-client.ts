@@ -19,6 +19,7 @@ import {
   type Reply,
   type Summary,
 } from "../../../protocol/witness/summaries.ts"
+import { keyRefusals } from "../../core/quorum/witness-trouble.ts"
 import { readAuthorities } from "../../host/files/authorities.ts"
 import type { NodeKey } from "../../host/files/key.ts"
 import { addressFileName } from "../../host/http/addresses.ts"
@@ -59,9 +60,6 @@ export const postsMax = 8
 const handshakeTimeout = 20_000
 /** A region, a jurisdiction and an airport code take about half of this. */
 const locationCharactersMax = 80
-
-/** The witness's refusal reasons when a node's key differs from the one in the witness's configuration. */
-const keyRefusals = ["signature-invalid", "unknown-key"]
 
 export class WitnessClient {
   readonly #emit: WitnessClientOptions["emit"]

@@ -66,10 +66,18 @@ export function witnessDoubt(
     : "the witness's vote would be needed, and the path to the witness has not been confirmed"
 }
 
+/** The witness's refusal reasons when a node's key differs from the one in the witness's configuration. */
+export const keyRefusals = ["signature-invalid", "unknown-key"]
+
 /** Splits a reason such as `refused:unknown-key` or `set-back:LEASE` into its code and its argument. */
 export function partsOf(witnessReason: string): { readonly code: string; readonly argument: string } {
   const [code = "", ...rest] = witnessReason.split(":")
   return { code, argument: rest.join(":") }
+}
+
+export function isKeyRefused(witnessReason: string): boolean {
+  const { code, argument } = partsOf(witnessReason)
+  return code === "refused" && keyRefusals.includes(argument)
 }
 
 export function isConfigurationRefused(witnessReason: string): boolean {

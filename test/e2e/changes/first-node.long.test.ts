@@ -4,9 +4,10 @@ import { join as joinPath } from "node:path"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import type { NodeStatus } from "../../../node-agent/status/report/status.ts"
 import { judge } from "../../../node-agent/status/verdict/verdict.ts"
+import { keyOfCut } from "../../../worker/portable/alerts/outbox/other-senders.ts"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
-import { type MachineName, PageMachines } from "../../support/pages/machines.ts"
+import { addresses, type MachineName, PageMachines } from "../../support/pages/machines.ts"
 import { blocksOf } from "../../support/pages/pages.ts"
 
 const installation = blocksOf("README.md").find(({ text }) => text.startsWith("apt install"))?.text ?? ""
@@ -114,6 +115,25 @@ it("[LC33] a removed machine with its first backup starts no service, until its 
   await until("a1", "the service", isRunning)
 })
 
+const receiver = `[[receiver]]
+name = "ops"
+kind = "webhook"
+url = "http://${addresses.own}:9000/"
+secret = "whsec_${"A".repeat(44)}"`
+
+/** Starts the webhook on the operator's computer, and returns a function that reads what it has received. */
+async function startReceiver(): Promise<() => Promise<{ kind: string; site: string; dedup_key: string }[]>> {
+  const server = `require("http").createServer(async (request, response) => {
+    console.log(await require("stream/consumers").text(request))
+    response.end()
+  }).listen(9000)`
+  await machines.must("own", `${process.execPath} -e '${server}' >pages.jsonl &`)
+  return async () => {
+    const lines = (await machines.must("own", "cat pages.jsonl")).split("\n").slice(0, -1)
+    return lines.map((line) => JSON.parse(line).data)
+  }
+}
+
 it("[W33] a removed pair that is restored from its backups raises a critical alert", {
   timeout: 300_000,
 }, async () => {
@@ -135,9 +155,11 @@ it("[W33] a removed pair that is restored from its backups raises a critical ale
   const alerts = () => machines.must("a3", "quorumbeat alerts list --credential-file operator.credential")
   const alert = "was removed from the cluster, but runs a service"
   expect(await alerts()).not.toContain(alert)
+  const ownPages = await startReceiver()
   for (const name of pair) {
     await reinstall(name)
     await machines.must(name, `tar -C / -xf ${backupOf(name)}`)
+    await machines.must(name, `umask 077; echo '${receiver}' >/etc/quorumbeat/alerts.toml`)
     await machines.must(name, startAgent)
   }
   await until("a1", "the service on a removed node", isRunning)
@@ -146,4 +168,10 @@ it("[W33] a removed pair that is restored from its backups raises a critical ale
     last = await alerts()
     return last.includes(`node a1 ${alert}`) || undefined
   })
+  const refused = await waitFor({ what: "the pair's own page", limit: 120_000, interval: pace }, async () =>
+    (await ownPages()).find(({ kind }) => kind === "witness-unreachable"),
+  )
+  expect(refused.dedup_key).toMatch(/^plant:/)
+  expect(refused.dedup_key, "the key of the real site's silence").not.toBe(keyOfCut("plant", refused.site))
+  expect(refused.site).toBe("main")
 })

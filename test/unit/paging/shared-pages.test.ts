@@ -4,7 +4,12 @@ import { shareQueue } from "../../../node-agent/paging/shared/own-queue.ts"
 import { merged, noEnd, type SharedPage } from "../../../node-agent/paging/shared/pages.ts"
 import { standIn } from "../../../node-agent/paging/shared/stand-in.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import { compareWithPages, symptomDigest } from "../../../worker/portable/alerts/outbox/other-senders.ts"
+import {
+  compareWithPages,
+  keyOfCut,
+  symptomDigest,
+} from "../../../worker/portable/alerts/outbox/other-senders.ts"
+import { post } from "../../../worker/portable/alerts/outbox/outbox.ts"
 import { testNotifications } from "../../../worker/portable/alerts/receivers/test-notifications.ts"
 
 const [sample] = testNotifications("shop", "ops", wallTime(0))
@@ -46,6 +51,24 @@ it("[A31] news that is grouped with a paged incident is sent alone, under anothe
     key: expect.not.stringContaining(open.key),
   })
 })
+
+it.each([false, true])(
+  "[A32] a refused node does not use the key of `site-silent` (refused: %s)",
+  (isKeyRefused) => {
+    const now = wallTime(60)
+    const lost = { ...down, kind: "witness-unreachable", site: "main", node: "a1" }
+    const { outbox } = post(idlePager.outbox, { ...sample, incidents: [lost] }, now)
+    const membership = {
+      self: "a1",
+      members: ["a1"],
+      destinations: new Map([["ops", "ops"]]),
+      isKeyRefused,
+      now,
+    }
+    const { pages } = shareQueue({ ...idlePager, outbox }, membership)
+    expect(pages.map(({ key }) => key === keyOfCut("shop", "main"))).toEqual([!isKeyRefused])
+  },
+)
 
 it("[A31] a stale copy does not reopen a page, but a delivery after its resolution does", () => {
   const resolved = { ...open, stage: "resolved", until_ms: 100 } as const
