@@ -1,5 +1,5 @@
 /** Changes of one service with `quorumbeat config apply`. The first configuration is applied again after the repair. */
-import { readFileSync, writeFileSync } from "node:fs"
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs"
 import type { Random } from "../../../node-agent/core/step/random.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { type ServicePlan, serviceTables } from "../../support/cluster/cluster-toml.ts"
@@ -16,6 +16,8 @@ interface Edit {
   readonly edited: ServicePlan | undefined
   /** Another service, which takes resources from the edited one. */
   readonly added?: ServicePlan
+  /** A node that is down, and that gets the new file by hand, as from configuration management. */
+  readonly absent?: Agent | undefined
 }
 
 interface Change {
@@ -47,10 +49,11 @@ const all: readonly Change[] = [
     edit(service, { cluster }, random) {
       const able = cluster.agents.filter(({ name }) => nodesOf(service)?.includes(name) ?? true)
       // A node that is out of order is the usual one to drop.
-      const { name } = able.find(({ isRunning }) => !isRunning) ?? pick(random, able)
+      const absent = able.find(({ isRunning }) => !isRunning)
+      const { name } = absent ?? pick(random, able)
       const nodes = able.map((each) => each.name).filter((each) => each !== name)
       const edited = { ...service, keys: { ...service.keys, nodes } }
-      return { purpose: `${name} is dropped from the nodes of ${service.name}`, edited }
+      return { purpose: `${name} is dropped from the nodes of ${service.name}`, edited, absent }
     },
   },
   {
@@ -100,7 +103,7 @@ export const changes: readonly Step[] = all.map(({ name, weight, fits, edit }) =
     const service = servicePlans.find((each) => each.name === chosen)
     // Each file is the first one with one edit, so a second change would undo the first.
     if (service === undefined || scene.inEffect.some(({ text }) => text.includes(applying))) return undefined
-    const { purpose, edited, added = [] } = edit(service, scene, random)
+    const { purpose, edited, added = [], absent } = edit(service, scene, random)
     const services = servicePlans.flatMap((each) => (each === service ? (edited ?? []) : each)).concat(added)
     const command = typed(scene, random, {
       agent,
@@ -112,8 +115,10 @@ export const changes: readonly Step[] = all.map(({ name, weight, fits, edit }) =
       ...command,
       async run() {
         if (edited === undefined) operator.holdDown(chosen)
-        await writeNext(scene, agent, services)
+        const version = await writeNext(scene, agent, services)
         await command.run()
+        if (absent !== undefined && (await versionAt(scene, agent)) === version)
+          copyFileSync(fileOf(agent), absent.configFile)
       },
       async undo() {
         await restore(scene)
@@ -130,12 +135,17 @@ const fileOf = ({ machine }: Agent): string => machine.folder("next.toml")
 
 const apply = (agent: Agent): readonly string[] => ["config", "apply", fileOf(agent), "--yes"]
 
-/** Writes the cluster's file with these services, and with the version after the one that the node has. */
-async function writeNext(scene: Scene, agent: Agent, services: readonly ServicePlan[]): Promise<void> {
-  const version = (await scene.displays.status(agent))?.status.configuration.version ?? 1
+async function versionAt(scene: Scene, agent: Agent): Promise<number> {
+  return (await scene.displays.status(agent))?.status.configuration.version ?? 1
+}
+
+/** Writes the cluster's file with these services, and returns its version: the one after the node's. */
+async function writeNext(scene: Scene, agent: Agent, services: readonly ServicePlan[]): Promise<number> {
+  const version = (await versionAt(scene, agent)) + 1
   const [head = ""] = readFileSync(scene.cluster.layout.configFile, "utf8").split("[[service]]")
-  const next = head.replace(/^version = \d+$/m, `version = ${version + 1}`)
+  const next = head.replace(/^version = \d+$/m, `version = ${version}`)
   writeFileSync(fileOf(agent), next + services.map(serviceTables).join(""))
+  return version
 }
 
 /** A node may not reach the site that runs the service, so the nodes take turns. */
