@@ -166,6 +166,8 @@ export class DirectPages {
 
   /** Tests each receiver that the name may mean. */
   testNamed(name: string, node: string): readonly Promise<readonly TestAttempt[]>[] {
+    // A test follows a change at once, and `failing` must already know the new settings when it ends.
+    this.#readFile()
     return this.rules.named(name).map((receiver) => this.test(receiver, node))
   }
 
@@ -291,6 +293,7 @@ export class DirectPages {
     const setting = { rules: file.rules, cluster: this.#options.config.name }
     this.#pager = withReceivers(this.#pager, previous, file.receivers, { setting, now: this.#now() })
     this.#file = file
+    this.#deliveries.keepOnly(file.receivers)
     this.#destinations = destinationsOf(setting.cluster, file.receivers)
   }
 

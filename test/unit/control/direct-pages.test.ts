@@ -139,6 +139,32 @@ describe("direct pages", () => {
   })
 })
 
+describe("a receiver whose settings have just changed", () => {
+  const refuse: RequestListener = (_request, response) => response.writeHead(401).end()
+  const failure = [{ receiver: "ops", reason: expect.stringContaining("401") }]
+
+  it("is failing as soon as its test has failed", async () => {
+    const { pages, file } = pagesWith(rules((await hook()).url), 0o600)
+    writeFileSync(file, `${rules((await hook(refuse)).url)}\n`)
+    await Promise.all(pages.testNamed("ops", "a1"))
+    expect(pages.failing).toEqual(failure)
+    expect(pages.canPage).toBe(false)
+  })
+
+  it.each([204, 500])("stays failing if an earlier request is answered with %i afterwards", async (code) => {
+    const late = Promise.withResolvers<void>()
+    const slow = await hook((_request, response) => late.promise.then(() => response.writeHead(code).end()))
+    const { pages, file } = pagesWith(rules(slow.url), 0o600)
+    const earlier = Promise.all(pages.testNamed("ops", "a1"))
+    writeFileSync(file, `${rules((await hook(refuse)).url)}\n`)
+    pages.see(status([]))
+    await Promise.all(pages.testNamed("ops", "a1"))
+    late.resolve()
+    await earlier
+    expect(pages.failing).toEqual(failure)
+  })
+})
+
 describe("the file", () => {
   it.each([
     ["that others may read", rules("http://localhost/"), 0o444, "accessible by group or others"],
