@@ -3,7 +3,7 @@
  * and tests it. `quorumbeat alerts remove` undoes that.
  */
 
-import { readFileSync } from "node:fs"
+import { text as textFrom } from "node:stream/consumers"
 import type { GenericSchema, InferOutput } from "valibot"
 import { assert } from "../../../protocol/assert.ts"
 import { parseJson } from "../../../protocol/json.ts"
@@ -64,7 +64,7 @@ export const add = action({
   async run({ words: [kind, target, ...more], values, show }) {
     const read = Object.hasOwn(readers, kind) ? readers[kind] : undefined
     if (read === undefined) throw usageFailure(`KIND: expected one of ${kinds}`)
-    const text = target === "-" ? readFileSync(0, "utf8").trim() : target
+    const text = target === "-" ? (await textFrom(process.stdin)).trim() : target
     const settings = { ...read(text), ...Object.fromEntries(more.map(readSetting)), kind }
     const { witness, nodes } = await (isRelay(settings) ? findRelaySenders : findSenders)(values)
     // The witness does not know a relay, and would give its usual name to the next mail receiver.

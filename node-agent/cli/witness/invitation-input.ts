@@ -1,5 +1,6 @@
 /** Reads the INVITATION argument of a command. */
-import { existsSync, readFileSync } from "node:fs"
+import { existsSync } from "node:fs"
+import { text as textFrom } from "node:stream/consumers"
 import { readSecret } from "../../host/files/key.ts"
 import { usageFailure, valid } from "../../host/output.ts"
 import { type Invitation, parseInvitation } from "../../host/witness/invitation.ts"
@@ -14,7 +15,7 @@ export async function readInvitation(argument: string): Promise<Invitation> {
 
 async function textOf(argument: string): Promise<string> {
   if (argument === "-")
-    return process.stdin.isTTY ? onTerminal((ask) => ask("Invitation: ")) : readFileSync(0, "utf8")
+    return process.stdin.isTTY ? onTerminal((ask) => ask("Invitation: ")) : textFrom(process.stdin)
   if (existsSync(argument)) return valid(readSecret(argument))
   // Other text is not quoted, because it may be a damaged invitation.
   if (argument.includes("/")) throw usageFailure(`${argument}: no such file`)
