@@ -27,11 +27,12 @@ export function forceWarning({ node, services }: NodeStatus, off: readonly strin
   ]
 }
 
-export function forcedFaults({ forced, services }: NodeStatus): readonly Problem[] {
+export function forcedFaults({ forced, services, rights }: NodeStatus): readonly Problem[] {
   if (forced === undefined) return []
   const { node, here, off } = forced
   const mayRunTwice = !here && services.some(({ state }) => state === "running")
-  return [problemOf({ code: "quorum-forced", node, off, isHere: here, mayRunTwice })]
+  const forgetful = rights.voice.without_record
+  return [problemOf({ code: "quorum-forced", node, off, isHere: here, mayRunTwice, forgetful })]
 }
 
 /** Adds the command to the advice for a lost quorum or ticket, if it would be accepted. */

@@ -171,7 +171,7 @@ function unreachedVoters({ node, peers, witness }: StatusAnswer["status"]): stri
 function quorumAdvice(quorum: StatusAnswer["status"]["rights"]["voice"]): string {
   const { witness_vote_free_in_ms: voteFreeIn, without_record: forgetful } = quorum
   if (forgetful !== undefined)
-    return `Start the other nodes of the site. A node that has lost its state.json (${forgetful.join(", ")}) has no vote until it has caught up with them.`
+    return `Start the other nodes of the site. A node whose state.json is lost or outdated (${forgetful.join(", ")}) has no vote until it has caught up with them.`
   if (voteFreeIn === undefined)
     return "Start the other nodes of the site, or repair the connection to them or to the witness."
   const seconds = Math.ceil(voteFreeIn / 1_000)

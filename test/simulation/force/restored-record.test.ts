@@ -71,6 +71,8 @@ test("[FQ16] it can be forced once the others really are off", () => {
   world.powerOff(2, 3)
   world.run(10_000)
   expect(force(world)).toContain("quorum is forced")
+  expect(world.runUntil(() => world.active(ledger).length === 1, 60_000)).toBe(true)
+  expect(advice(world).join()).toContain("(n1) cannot regain its vote while quorum is forced")
 })
 
 test("[K4] an ordinary restart whose hellos are lost is not taken for a restore", () => {

@@ -39,5 +39,5 @@ test("[V12] the status names a lost record as the reason why the survivor has no
   world.run(5_000)
   const status = statusOf(world.core(2), world.core(2).steppedAt)
   const answer = answerWith(status)
-  expect(judge(answer).faults[0]?.fix).toContain("has lost its state.json (n2)")
+  expect(judge(answer).faults[0]?.fix).toContain("state.json is lost or outdated (n2)")
 })

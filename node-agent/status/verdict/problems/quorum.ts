@@ -10,6 +10,11 @@ const holdAdvice: Readonly<Record<StartHold["kind"], Advice>> = {
     "If this machine is a copy, stop its agent. If its cluster.toml is outdated, copy that from another node and restart the agent. Otherwise bring up one of the addresses; the agent then continues.",
 }
 
+/** The force then outlasts the return of the witness, and no node can be removed meanwhile (SPEC V12). */
+function withoutVoteUnderForce(forgetful: readonly string[]): string {
+  return ` A node whose state.json is lost or outdated (${forgetful.join(", ")}) cannot regain its vote while quorum is forced. If the absent nodes are lost for good, remove them in a full cluster stop, as described in docs/how-to/recover/emergency.md.`
+}
+
 export const quorumProblems = {
   "agent-hangs": entry<{ ageMs: number }>({
     means: "The real-time process does not report.",
@@ -70,7 +75,12 @@ export const quorumProblems = {
     paging: pages("voice-lost", thisSite),
   }),
   "quorum-forced": entry<
-    OfNode & { off: readonly string[] | undefined; isHere: boolean; mayRunTwice: boolean }
+    OfNode & {
+      off: readonly string[] | undefined
+      isHere: boolean
+      mayRunTwice: boolean
+      forgetful?: readonly string[] | undefined
+    }
   >({
     means: "An operator has forced the quorum.",
     severity: "critical",
@@ -78,9 +88,9 @@ export const quorumProblems = {
       const text = `quorum is forced on ${node}${off === undefined ? "" : `, without ${off.join(", ")}`}`
       return mayRunTwice ? `${text}, so the services here may be running twice` : text
     },
-    fix: ({ isHere, node }) =>
+    fix: ({ isHere, node, forgetful }) =>
       isHere
-        ? `Bring the missing voters back. Repair the network to ${node} before you power a node on.`
+        ? `Bring the missing voters back. Repair the network to ${node} before you power a node on.${forgetful ? withoutVoteUnderForce(forgetful) : ""}`
         : `Repair the network to ${node}. The forced quorum ends when enough voters reach it. If ${node} has failed, power it off and force quorum again.`,
     paging: pagesOneOf(
       ["quorum-forced"],
