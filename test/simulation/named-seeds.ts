@@ -33,7 +33,7 @@ export interface NamedSeed {
   readonly table?: FaultTable
 }
 
-/** The newest last. */
+/** The newest last, unless a seed takes too long for `npm test`. */
 export const namedSeeds: readonly NamedSeed[] = [
   { seed: 70, why: "[Q5] a coordinator whose role was on its way to another asked to be woken without end" },
   { seed: 36, why: "[A1] a site that voted for another lost its mandate without an event" },
@@ -326,6 +326,16 @@ export const namedSeeds: readonly NamedSeed[] = [
     hasChecks: true,
     hasFailingTargets: true,
     why: "[LC7] a node that had joined after the last change restarted with a newer file, and its site stayed divided",
+  },
+  {
+    seed: 1799506029,
+    ledger: "replicas",
+    isAged: true,
+    hasCosts: true,
+    hasDependent: true,
+    hasSlowCopies: true,
+    hasFailingTargets: true,
+    why: "[RS26] the simulated operator read only the last primary's status, and missed that a decision was needed",
   },
   {
     seed: 1799029110,

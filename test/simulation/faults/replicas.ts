@@ -100,13 +100,18 @@ export function moveSharedTicket(world: World): void {
       world.command(id, { kind: "ticket-move", ticket, to })
 }
 
-/** A majority of the voters has lost its state (SPEC RS26). Where the status asks for it, an operator names the last primary. */
+/**
+ * A majority of the voters has lost its state (SPEC RS26). If a status at the last primary's site asks for it, an
+ * operator names that node. Only the coordinator may know that the witness is one of those voters.
+ */
 export function decideIfAsked(world: World): void {
   const [primary] = world.books.newest(ledger)?.nodes ?? []
   const host = primary === undefined ? undefined : world.hosts.get(primary)
   if (host?.node === undefined) return
-  const { services } = statusOf(host.node, localTime(host, world.now))
-  if (services.some(({ needs_decision }) => needs_decision))
+  const statuses = [...world.hosts.values()].flatMap((each) =>
+    each.site === host.site && each.node ? [statusOf(each.node, localTime(each, world.now))] : [],
+  )
+  if (statuses.some(({ services }) => services.some(({ needs_decision }) => needs_decision)))
     world.command(host.id, { kind: "service-accept-loss", service: ledger, node: host.id })
 }
 
