@@ -7,6 +7,7 @@ import { CommandFailure, exitStatus, failure, print } from "../../host/output.ts
 import { wordOf } from "../../status/verdict/advice/advice.ts"
 import { dropped, type Explanation, nothing, unable } from "../../status/verdict/advice/reasons.ts"
 import { claims, refusals, witness } from "../../status/verdict/advice/witness-reasons.ts"
+import { problems } from "../../status/verdict/problems/catalogue.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
 import { command } from "../command-line/parse.ts"
 import { readPastTime } from "../time.ts"
@@ -40,6 +41,7 @@ const chapters: readonly Chapter[] = [
   { about: "why a configuration change is refused", reasons: changes },
   { about: "why datagrams were dropped", reasons: dropped },
   { about: "events and alerts", reasons: explainedEvents() },
+  { about: "code of a problem in the status", reasons: explainedProblems() },
   {
     about: "messages of Corosync, Pacemaker and DRBD",
     reasons: Object.fromEntries(messages.map((each) => [each.message, each])),
@@ -63,6 +65,12 @@ function explainedEvents(): Readonly<Record<string, Explanation>> {
       { means: `A ${noun} ${title}.`, advice },
     ]),
   )
+}
+
+/** A problem that has the name of an event is explained with that event. */
+function explainedProblems(): Readonly<Record<string, Meaning>> {
+  const others = Object.entries(problems).filter(([code]) => !Object.hasOwn(catalogue, code))
+  return Object.fromEntries(others.map(([code, { means }]) => [code, { means }]))
 }
 
 export const explain = command("explain", {

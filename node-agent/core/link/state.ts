@@ -139,6 +139,8 @@ export interface PeerLinks {
   sparesUntil?: Instant
   /** When a datagram in this peer's name last had another ring key. */
   otherKeyAt?: Instant
+  /** When a hello in this peer's name last came from an earlier start than this node knows (SPEC K4). */
+  earlierStartAt?: Instant
   /** When a hello last showed that this peer rejects this node's run as an old one (SPEC K4). */
   rejectedAt?: Instant
   readonly links: readonly Link[]

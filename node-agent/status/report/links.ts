@@ -130,15 +130,18 @@ export interface PathFaults {
   readonly other_ring_key?: true
   /** The peer is not heard, and knows a later start of this node than this node's record does (SPEC K4). */
   readonly knows_later_start?: true
+  /** The peer is not heard, and hellos in its name are from an earlier start than this node knows. */
+  readonly sends_earlier_start?: true
 }
 
 /** A peer that does not hear this node sends it a hello every two seconds. */
 const helloShownFor = millis(5_000)
 
 function pathFaults(node: NodeState, peer: Peer, isHeard: boolean, now: Instant): PathFaults {
-  const { links = [], otherKeyAt, rejectedAt } = node.links.peers.get(peer.node.id) ?? {}
+  const { links = [], otherKeyAt, rejectedAt, earlierStartAt } = node.links.peers.get(peer.node.id) ?? {}
   const isRecent = (at: Instant | undefined): boolean => at !== undefined && elapsed(at, now) < helloShownFor
   if (!isHeard && isRecent(rejectedAt)) return { knows_later_start: true }
+  if (!isHeard && isRecent(earlierStartAt)) return { sends_earlier_start: true }
   if (!isHeard) return isRecent(otherKeyAt) ? { other_ring_key: true } : {}
   const dropping = links.flatMap((link, index) =>
     dropsLargeFrames(link) && link.level !== "down" ? index + 1 : [],

@@ -53,6 +53,16 @@ export const networkProblems = {
       "Copy ring.key from a node that has quorum to the node that is left out, and restart the agent there. If that node was restored from a backup, copy cluster.toml too.",
     paging: pagesOneOf(["node-down", "site-unreachable"], unheardNode, ofOtherSite),
   }),
+  "node-outdated": entry<OfNode & { self: string }>({
+    means: "A node is running, but is rejected because its `state.json` is outdated.",
+    severity: "warning",
+    joinedBy: "node",
+    text: ({ node, self }) =>
+      `node ${node} is running, but its state.json is outdated: ${self} remembers a later start, and rejects it`,
+    fix: ({ node }) =>
+      remedy`${node} was probably restored from a backup, or copied. Run ${command("quorumbeat status")} on that machine, and follow its advice.`,
+    paging: pagesOneOf(["node-down", "site-unreachable"], unheardNode, ofOtherSite),
+  }),
   "other-configuration": entry<OfNode & { self: string; version: number; ownVersion: number }>({
     means: "A node is up, but its configuration keeps it out of the ring.",
     severity: "warning",

@@ -69,7 +69,7 @@ describe("quorumbeat explain", () => {
 
   it("lists all reasons without one", async () => {
     const text = await explained()
-    for (const reason of ["forged", "no-gate", "unknown-cluster", "service-down"])
+    for (const reason of ["forged", "no-gate", "unknown-cluster", "service-down", "record-outdated"])
       expect(text).toContain(`\n  ${reason}: `)
   })
 
