@@ -5,6 +5,8 @@
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
 import { rejoinSteps } from "../../../node-agent/simulation/replicas/rejoin.ts"
 import { type NodeId, serviceName } from "../../../protocol/units.ts"
+import { restart } from "../quorum/outdated-record.ts"
+import { answerAt } from "../world/status.ts"
 import type { World } from "../world/world.ts"
 import { takesWrites } from "./replicas.ts"
 
@@ -96,6 +98,34 @@ export const diskFaults = {
     world.powerOff(primary)
     return world.runUntil(() => world.active(ledger).length === 1, 90_000) ? undefined : "no failover"
   },
+  /** The agent was restarted after the snapshot, so its peers reject the reverted machine (SPEC V12.14). */
+  "machine-rejected"(scene) {
+    const { world, pick, all } = scene
+    // With an old record, the node uses a ring id a second time, and may differ from itself in that ring.
+    world.tolerate(
+      (rule, what) => rule === "R9" || (rule === "I4" && /^nodes (\d+) and \1 differ/.test(what)),
+    )
+    const snapshot = world.snapshot(pick(all), ledger)
+    const { id } = snapshot
+    for (let count = pick([1, 2]); count > 0; count -= 1) restart(world, id)
+    takesWrites(world, 60_000)
+    world.run(rememberedAfter.nodes)
+    world.revert(snapshot, "data-and-state")
+    world.start(id)
+    world.run(5_000)
+    if (!isRejected(world, id)) return "the outdated record was not noticed"
+    for (let count = pick([0, 1, 3]); count > 0; count -= 1) restart(world, id)
+    // The operator follows the advice of the status, unless the restarts have got the node accepted.
+    world.kill(id)
+    if (pick([true, false])) world.loseDisk(id)
+    returnFirst(scene, id, alsoLost(scene, id))
+    world.run(5_000)
+    if (isRejected(world, id)) {
+      world.kill(id)
+      world.loseDisk(id)
+    }
+    return undefined
+  },
 } satisfies Record<string, (scene: Scene) => string | undefined>
 
 export type DiskFaultKind = keyof typeof diskFaults
@@ -108,6 +138,9 @@ function olderBy({ world, pick, all }: Scene, age: number) {
   world.run(age)
   return snapshot
 }
+
+const isRejected = (world: World, id: NodeId): boolean =>
+  answerAt(world, id).status.peers.some((peer) => peer.knows_later_start)
 
 const alsoLost = ({ pick, all, primary }: Scene, id: NodeId): readonly NodeId[] =>
   without(pick([[], [primary], all, all]), id)

@@ -38,20 +38,29 @@ test.each([
   expect(runDiskSeed({ seed: seed ?? 0, duration }, [kind]).violations).toEqual([])
 })
 
+/** The following seeds need the faults from which they were first drawn. */
+const kinds = (Object.keys(diskFaults) as DiskFaultKind[]).filter((kind) => kind !== "machine-rejected")
+
 test("[RS17] accept-loss works at another site if the site with the ticket has lost its only copy", () => {
-  expect(runDiskSeed({ seed: 4800100, duration: 45_000 })).toMatchObject({ violations: [], stuck: undefined })
+  expect(runDiskSeed({ seed: 4800100, duration: 45_000 }, kinds)).toMatchObject({
+    violations: [],
+    stuck: undefined,
+  })
 })
 
 test("[RS11] a confirmation counts although its disk is wiped while it is on its way", () => {
-  expect(runDiskSeed({ seed: 4802100, duration }).violations).toEqual([])
+  expect(runDiskSeed({ seed: 4802100, duration }, kinds).violations).toEqual([])
 })
 
 test("[W6] a site that has lost its state takes over once the operator has accepted the witness", () => {
-  expect(runDiskSeed({ seed: 4920050, duration: 60_000 })).toMatchObject({ violations: [], stuck: undefined })
+  expect(runDiskSeed({ seed: 4920050, duration: 60_000 }, kinds)).toMatchObject({
+    violations: [],
+    stuck: undefined,
+  })
 })
 
 test("[V12] no failover is demanded while the replica's node has no vote after a loss of state", () => {
-  expect(runDiskSeed({ seed: 1798626700, duration: 60_000 })).toMatchObject({
+  expect(runDiskSeed({ seed: 1798626700, duration: 60_000 }, kinds)).toMatchObject({
     violations: [],
     stuck: undefined,
   })
