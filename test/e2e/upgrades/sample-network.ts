@@ -9,6 +9,8 @@ export interface Question {
   readonly number: number
   readonly url: string
   readonly credential: string
+  /** Sent with PUT. */
+  readonly json?: string | undefined
 }
 
 export interface Answer {
@@ -18,11 +20,15 @@ export interface Answer {
   readonly body: string
 }
 
-process.on("message", async ({ number, url, credential }: Question) => {
+process.on("message", async ({ number, url, credential, json }: Question) => {
   let answer: Answer
   try {
     const response = await fetch(url, {
-      headers: credential === "" ? {} : { authorization: `Bearer ${credential}` },
+      ...(json !== undefined && { method: "PUT", body: json }),
+      headers: {
+        ...(credential !== "" && { authorization: `Bearer ${credential}` }),
+        ...(json !== undefined && { "content-type": "application/json" }),
+      },
       signal: AbortSignal.timeout(5_000),
     })
     answer = { number, status: response.status, body: await response.text() }

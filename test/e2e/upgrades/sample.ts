@@ -176,6 +176,14 @@ export class Sample {
 
   /** Asks the witness, unless `path` is a whole URL. */
   get(path: string, credential = "operator.credential"): Promise<Omit<Answer, "number">> {
+    return this.#ask(path, credential)
+  }
+
+  put(path: string, value: object): Promise<Omit<Answer, "number">> {
+    return this.#ask(path, "operator.credential", JSON.stringify(value))
+  }
+
+  #ask(path: string, credential: string, json?: string): Promise<Omit<Answer, "number">> {
     const { port } = this.#place
     this.#questions += 1
     const number = this.#questions
@@ -183,6 +191,7 @@ export class Sample {
       number,
       url: new URL(path, `http://127.0.0.1:${port}`).href,
       credential: readFileSync(this.#key(credential), "utf8").trim(),
+      json,
     }
     return new Promise((resolve) => {
       const { process: network } = this.#machine.child("network")
