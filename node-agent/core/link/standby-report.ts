@@ -9,6 +9,8 @@ export interface StandbyReport {
   readonly witness: WitnessPath | undefined
   /** A member that cannot store its record, so the site cannot change its votes (SPEC D8). */
   readonly cannotStore?: string | undefined
+  /** Members whose votes count only while the whole site is present (SPEC V12). Since 0.5.0. */
+  readonly recordLost?: readonly NodeId[] | undefined
 }
 
 /** Whether the site would run the service if it had the ticket. Says nothing of votes or of data. */
@@ -44,6 +46,7 @@ export interface StandbyEntries {
   readonly services: readonly (Takeover & { readonly of: readonly number[] })[]
   readonly witness?: WitnessPath | undefined
   readonly cannotStore?: string | undefined
+  readonly recordLost?: readonly NodeId[] | undefined
 }
 
 /** `stopped`: on purpose. `maintenance`: not running, and left to the operator. `down`: it should run. */

@@ -1,10 +1,16 @@
 /** Whether another site would take over a service if this one lost its ticket, and how soon. */
 
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import { type ViewStanding, viewStanding, winsTicket } from "../../../protocol/configuration/votes.ts"
+import {
+  siteLayout,
+  type ViewStanding,
+  viewStanding,
+  winsTicket,
+} from "../../../protocol/configuration/votes.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import type { NodeId, SiteId } from "../../../protocol/units.ts"
 import type { NotReadyCause } from "../../core/link/standby-report.ts"
+import { votersAmong } from "../../core/quorum/rights.ts"
 import { siteTakeoverOf } from "../../core/service/grade.ts"
 import { isByDesign } from "../../core/service/plan/standby-site.ts"
 import { siteLossOf } from "../../core/service/replicas/site-loss.ts"
@@ -12,6 +18,7 @@ import type { ServiceState } from "../../core/service/state.ts"
 import { isHeard, siteOf } from "../../core/ticket/in-sync-sites.ts"
 import {
   firstClaimant,
+  recordLostAt,
   takeoverAt,
   takeoversOfTicket,
   unableToStoreAt,
@@ -101,13 +108,11 @@ function causeAt(node: ServiceState, service: ServiceConfig, site: SiteId): NotR
 }
 
 /** The quorum that another site has by the members that it reports, without `lost`. */
-export function standingAt(
-  { config, sites }: ServiceState,
-  site: SiteId,
-  lost?: NodeId,
-): ViewStanding["kind"] {
-  const members = sites.get(site)?.members.filter((id) => id !== lost) ?? []
-  return members.length === 0 ? "minority" : viewStanding(config, site, members).kind
+export function standingAt(node: ServiceState, site: SiteId, lost?: NodeId): ViewStanding["kind"] {
+  const members = node.sites.get(site)?.members.filter((id) => id !== lost) ?? []
+  if (members.length === 0) return "minority"
+  const voters = votersAmong([siteLayout(node.config, site)], members, recordLostAt(node, site))
+  return voters.length === 0 ? "minority" : viewStanding(node.config, site, voters).kind
 }
 
 export function otherSites(node: ServiceState, { ticket }: ServiceConfig): readonly SiteId[] {

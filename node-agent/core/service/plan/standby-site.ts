@@ -116,6 +116,7 @@ export function standbyEntries(node: ServiceState, now: Instant): StandbyEntries
     services: takeoverEntries(node, now),
     witness: node.config.witness && witnessPathHere(node),
     cannotStore: unableToStore(node),
+    recordLost: node.view?.recordLost.length ? node.view.recordLost : undefined,
   }
 }
 

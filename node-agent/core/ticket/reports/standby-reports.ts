@@ -11,7 +11,7 @@
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import type { SiteId, Ticket } from "../../../../protocol/units.ts"
+import type { NodeId, SiteId, Ticket } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
 import {
   isUnreachable,
@@ -41,7 +41,9 @@ export function standbyIn(
     const { of: _, ...takeover } = entry
     return [[name, takeover] as const]
   })
-  return { services: new Map(services), witness: standby.witness, cannotStore: standby.cannotStore }
+  const { witness, cannotStore } = standby
+  const recordLost = Array.isArray(standby.recordLost) ? standby.recordLost : undefined
+  return { services: new Map(services), witness, cannotStore, recordLost }
 }
 
 function reportOf(node: TicketsState, site: SiteId): StandbyReport | undefined {
@@ -59,6 +61,11 @@ export function takeoverAt(node: TicketsState, { name, nodes }: ServiceConfig, s
 /** A node of that site that cannot write its state file, and so holds up the site's decisions. */
 export function unableToStoreAt(node: TicketsState, site: SiteId): string | undefined {
   return reportOf(node, site)?.cannotStore
+}
+
+/** The members of that site that have just joined or lost their record (SPEC V12). */
+export function recordLostAt(node: TicketsState, site: SiteId): readonly NodeId[] {
+  return reportOf(node, site)?.recordLost ?? []
 }
 
 /** Whether that site reaches the witness, whose vote it may need to take over. */
