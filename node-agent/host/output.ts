@@ -61,6 +61,11 @@ export function warn(message: string): void {
   process.stderr.write(`quorumbeat: warning: ${printable(message)}\n`)
 }
 
+/** For a long wait that a script's log should show too. `withHeadlines` does not delay it. */
+export function printProgress(line: string): void {
+  process.stderr.write(`${printable(line)}\n`)
+}
+
 export function failure(message: string): CommandFailure {
   return new CommandFailure(exitStatus.failed, message)
 }

@@ -41,7 +41,8 @@ export async function orderStep(order: Order): Promise<void> {
     destroyed,
     stopsServices: true,
   } as const
-  const { events } = (await fetchStatus(runtimeDirectory)).status
+  const { events, rights } = (await fetchStatus(runtimeDirectory)).status
+  const hadQuorum = rights.voice.held && rights.voice.by !== "force"
   const deadline = performance.now() + timeout
   for (;;) {
     const result = await askCore(runtimeDirectory, command)
@@ -54,8 +55,10 @@ export async function orderStep(order: Order): Promise<void> {
     if (announceActive(step, status)) return
     if (nextStep !== undefined && sizeRefusals.includes(refusal.reason)) return orderAlone(order)
     if (isStoppingFor(step, status)) return afterStops(order)
-    // A lone node asks the witness again after each step.
-    const isRejoining = refusal.reason === "no-quorum" && status.configuration.unfinished !== undefined
+    // The ring forms again when a new node enters or gets its vote. A lone node asks the witness again after
+    // each step.
+    const isRejoining =
+      refusal.reason === "no-quorum" && (hadQuorum || status.configuration.unfinished !== undefined)
     const mayPass = refusal.reason === "no-witness" && performance.now() < deadline - timeout + witnessTimeout
     const isTransient = transient.includes(refusal.reason) || isRejoining || mayPass
     const waitsUntil = result.awaitsVote ? deadline + step.from.timings.mandateTtl : 0

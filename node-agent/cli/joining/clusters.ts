@@ -17,8 +17,10 @@ import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { failure, print } from "../../host/output.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { downNodes } from "../../status/preview/site-model.ts"
+import type { NodeStatus } from "../../status/report/status.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { makeSteps } from "../config/apply-steps.ts"
+import { freshStatus } from "../config/ordering.ts"
 import { withPublicKey } from "../config/text/cluster-text.ts"
 import type { Wan } from "../config/text/site-text.ts"
 import { raisedTimingsLines } from "../config/text/timings-text.ts"
@@ -26,6 +28,7 @@ import { readConfiguration } from "../config/this-node.ts"
 import { readInput, readSecretInput } from "../input.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
 import { askNode } from "../questions.ts"
+import { awaitedAt } from "./awaited.ts"
 import { type File, fileWithNode, type NodeSteps, stepsThrough, stepsWithNode } from "./node-steps.ts"
 import { refusalOfMachine, refusalOfReplacement } from "./replacement.ts"
 
@@ -73,8 +76,23 @@ export class RunningCluster {
     const { configFile, runtimeDirectory, replaced } = this.#files
     const file = await currentFile(runtimeDirectory, configFile)
     const isKnown = replaced !== undefined || file.active.nodes.some(({ name }) => name === node.name)
-    const down = downNodes((await fetchStatus(runtimeDirectory)).status)
-    return { before: file.text, after: isKnown ? file.text : fileWithNode(file, node, wans), down }
+    const status = await freshStatus(runtimeDirectory)
+    const known = { before: file.text, after: file.text, down: downNodes(status) }
+    if (isKnown) return known
+    const awaited = await this.#awaited(file, node, wans, status)
+    return { ...known, after: fileWithNode(file, node, wans), awaited }
+  }
+
+  /** Both this site and that of the new node have to be ready. */
+  async #awaited(file: File, node: NewNode, wans: Wans, own: NodeStatus): Promise<string | undefined> {
+    const plan = await this.#steps(file, node, wans)
+    const steps = plan.kind === "ok" ? plan.value.steps : []
+    const here = awaitedAt(own, steps)
+    const others = own.peers.filter(({ site }) => site === node.site && site !== own.node.site)
+    if (here !== undefined || others.length === 0) return here
+    if (others.every(({ state }) => state !== "alive")) return `site ${node.site} to answer`
+    const there = await this.#statusAt(node.site, own)
+    return there && awaitedAt(there, steps)
   }
 
   async admit(node: NewNode, wans: Wans): Promise<Result<Admission, string>> {
@@ -123,10 +141,15 @@ export class RunningCluster {
     const { runtimeDirectory } = this.#files
     const { status } = await fetchStatus(runtimeDirectory)
     if (status.node.site === site) return status.configuration.stops_services === true
-    const peer = status.peers.find((each) => each.site === site && each.state === "alive")
-    const report = peer && (await askNode<NodeReport>(runtimeDirectory, peer, { kind: "status" }))
-    const there = report?.kind === "ok" ? report.value.status : undefined
+    const there = await this.#statusAt(site, status)
     return there?.configuration.stops_services === true && there.rights.voice.held
+  }
+
+  /** The status of a node of another site, if one answers. */
+  async #statusAt(site: string, { peers }: NodeStatus): Promise<NodeStatus | undefined> {
+    const peer = peers.find((each) => each.site === site && each.state === "alive")
+    const report = peer && (await askNode<NodeReport>(this.#files.runtimeDirectory, peer, { kind: "status" }))
+    return report?.kind === "ok" ? report.value.status : undefined
   }
 
   #admission({ text: configuration, active }: File, { name, site }: NewNode): Admission {

@@ -17,13 +17,15 @@ import { stateFileName } from "../../host/files/state.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { Caller } from "../../host/joining/client.ts"
 import type { NewNode } from "../../host/joining/new-node.ts"
-import type { Admission, Welcome } from "../../host/joining/server.ts"
+import type { Admission, JoinPlan, Welcome } from "../../host/joining/server.ts"
 import { type Invitation, readToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
+import { pollUntil } from "../../host/kernel/waiting/poll.ts"
 import {
   exitStatus,
   failure,
   print,
+  printProgress,
   succeeded,
   usageFailure,
   valid,
@@ -65,6 +67,7 @@ Before anything changes, the command checks versions, names and clocks, that thi
 none of the cluster's virtual IPs, and that full-size datagrams arrive in both directions, over each link and between this
 machine and each node of other sites. It refuses to join if the inviting node reaches the witness and this machine does not.
 It warns if this machine cannot run the cluster's services, watchdog or fence agents, or if a service would lose its failover.
+If the cluster is not ready for another node, for example just after a join, the command waits for up to a minute.
 The witness's private CA and the cluster's credential are copied from the inviting node. Units of the cluster's services
 that run on this machine are stopped. On a terminal, the command then starts the agent, which gets the alert receivers from
 the other nodes.`,
@@ -211,9 +214,30 @@ async function checkAll(
   if (fault !== undefined) await judgeWitnessFault(fault, caller, welcome.node, options["ignore-witness"])
   const node = { name, site, ...addresses }
   if (welcome.hasPlans === true)
-    return { node, fitness: await fitnessFor(succeeded(await caller.plan(node)), name) }
+    return { node, fitness: await fitnessFor(await settledPlan(caller, node), name) }
   print(`machine     WARNING: not checked, because ${welcome.node} runs a release before 0.3.0`)
   return { node, fitness: undefined }
+}
+
+/** In ms. Enough for an agent to start, and for the votes and leases of a new cluster to expire. */
+const settleTimeout = 60_000
+const planInterval = 500
+
+/** Waits until the cluster is ready for the node. After the timeout, the cluster may still accept it. */
+async function settledPlan(caller: Caller, node: Omit<NewNode, "publicKey">): Promise<JoinPlan> {
+  const seconds = settleTimeout / 1_000
+  const mentioned = new Set<string>()
+  const look = async (): Promise<JoinPlan> => {
+    const plan = succeeded(await caller.plan(node))
+    const { awaited } = plan
+    if (awaited === undefined || mentioned.has(awaited)) return plan
+    printProgress(`waiting for ${awaited}${mentioned.size === 0 ? `, for up to ${seconds} s` : ""}`)
+    mentioned.add(awaited)
+    return plan
+  }
+  const plan = await pollUntil(look, ({ awaited }) => awaited === undefined, settleTimeout, planInterval)
+  if (plan.awaited !== undefined) print(`cluster     WARNING: waited ${seconds} s for ${plan.awaited}`)
+  return plan
 }
 
 /** The token may have expired or be missing, because a cluster does not invite its own nodes. */

@@ -171,12 +171,12 @@ const laterStepsTimeout = 5_000
  * The cluster applies the last steps of some changes by itself, for example just after a join. A command
  * that follows at once waits for them, and until what it sees `isReady`.
  */
-async function afterLastStep<Seen extends { readonly active: ClusterConfig }>(
+async function afterLastStep<Seen extends { readonly active: ClusterConfig; readonly isBehind?: boolean }>(
   look: () => Promise<Seen>,
   isReady: (seen: Seen) => boolean = () => true,
 ): Promise<Seen> {
   const first = await look()
-  if (first.active.nextStep === undefined) return first
+  if (first.active.nextStep === undefined && first.isBehind !== true) return first
   return waitingFor("the previous change to finish", () =>
     pollUntil(look, (seen) => seen.active.nextStep === undefined && isReady(seen), laterStepsTimeout),
   )
@@ -201,7 +201,9 @@ export async function currentFile(
     const active = await fetchConfiguration(runtimeDirectory)
     const text = existsSync(file) ? readInput(file) : await fetchConfigurationText(runtimeDirectory)
     const read = readConfigText(text, sha256Hex)
-    return { text, active, isSame: read.kind === "ok" && read.value.checksum === active.checksum }
+    const isSame = read.kind === "ok" && read.value.checksum === active.checksum
+    // The agent stores the file a moment after the version has become active.
+    return { text, active, isSame, isBehind: read.kind === "ok" && read.value.version < active.version }
   }
   const { text, active, isSame } = await afterLastStep(look, (seen) => seen.isSame)
   if (isSame) return { text, active }

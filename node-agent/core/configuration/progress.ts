@@ -21,10 +21,12 @@ export interface ChangeProgress {
     | undefined
   /** Failovers still wait for longer, earlier timings. Without `ends_in_ms`, until the next live change. */
   readonly old_timings?: { readonly ends_in_ms: number | undefined } | undefined
+  /** The timings have just changed, and cannot change again yet (SPEC LC2.4). Left out otherwise. */
+  readonly settling?: true
 }
 
 export function changeProgress(node: ChangeState, now: Instant = node.steppedAt): ChangeProgress {
-  const { request, prepared } = node.configuration
+  const { request, prepared, settledAt } = node.configuration
   const { nextStep } = node.config
   const holds = node.view?.holds?.filter((hold) => hold.version > node.config.version) ?? []
   const version = prepared?.config.version ?? request?.version ?? holds[0]?.version
@@ -35,6 +37,7 @@ export function changeProgress(node: ChangeState, now: Instant = node.steppedAt)
     waits_for: waitsFor(node),
     unfinished: nextStep && { last_version: nextStep.lastVersion, site: nextStep.site, adds: nextStep.adds },
     old_timings: oldTimings(node, now),
+    ...(settledAt !== undefined && settledAt > now && { settling: true }),
   }
 }
 

@@ -76,6 +76,8 @@ export interface JoinPlan {
   readonly after: string
   /** The names of the nodes that are down. */
   readonly down: readonly string[]
+  /** Why the cluster would refuse the node for now. It completes "waiting for". Since 0.5.0. */
+  readonly awaited?: string | undefined
 }
 
 /** Everything that a machine needs to become a node. */

@@ -20,6 +20,8 @@ export interface RightsStatus {
     readonly witness_vote_free_in_ms?: number | undefined
     /** Members that have no vote because they have lost their record (SPEC V12). Left out for none. */
     readonly without_record?: readonly string[]
+    /** All members that are new or have lost their record, also while the whole site lets them vote. */
+    readonly catching_up?: readonly string[]
     /** The node, unknown to this one, that shows its configuration to be outdated (SPEC LC32). */
     readonly outdated_by?: { readonly id: NodeId; readonly version: number }
   }
@@ -29,7 +31,8 @@ export interface RightsStatus {
 export function rightsStatus(node: NodeState, now: Instant): RightsStatus {
   const { view } = node
   const until = quorumUntil(node)
-  const forgetful = view?.recordLost.filter((id) => !view.voters.includes(id)) ?? []
+  const { recordLost = [], voters = [] } = view ?? {}
+  const forgetful = recordLost.filter((id) => !voters.includes(id))
   const added = addedNodeOf(node) ?? (hasQuorum(node, now) ? undefined : successorOfPeers(node, now))
   const by =
     view === undefined || view.standing.kind === "minority" ? "nobody" : standings[view.standing.kind]
@@ -43,6 +46,7 @@ export function rightsStatus(node: NodeState, now: Instant): RightsStatus {
       epoch: Math.max(view?.voice.epoch ?? 0, node.ordered.voiceEpoch),
       witness_vote_free_in_ms: quorumVoteFreeIn(node, now),
       ...(forgetful.length > 0 && { without_record: forgetful.map((id) => nameOf(node, id)) }),
+      ...(recordLost.length > 0 && { catching_up: recordLost.map((id) => nameOf(node, id)) }),
       ...(added && { outdated_by: { id: added.id, version: added.version } }),
     },
     mandates: [...node.tickets.values()]

@@ -117,6 +117,12 @@ describe("config apply", () => {
     )
   })
 
+  it("orders a step again if the ring was forming again at that moment", async () => {
+    const refuses = (_: string, before: readonly string[]) => (before.length === 0 ? "no-quorum" : undefined)
+    const { status, ordered } = await applyAt({ running: text(1, 3), refuses }, text(2, 4), "--yes")
+    expect({ status, ordered }).toMatchObject({ status: 0, ordered: ["configure", "configure"] })
+  })
+
   it("[LC25] with --ensure refuses a service that no node can run, unless it is forced", async () => {
     const unit =
       '[[service]]\nname = "me"\n[[service.resource]]\nkind = "systemd"\nname = "unit"\nunit = "quorumbeat.service"\n'

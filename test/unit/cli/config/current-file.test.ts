@@ -58,3 +58,8 @@ test("[LC23] the rotation of the witness's key waits for the last step, and then
   const { directory } = await finishingAgent([{ active: unfinished, text: earlier }])
   await expect(rotateWitnessKey([], directory)).rejects.toThrow("this cluster has no witness")
 })
+
+test("[LC23] a command that starts just after the last step waits for the agent to store its file", async () => {
+  const { directory, file } = await finishingAgent([{ active: finished, text: earlier }])
+  expect(await currentFile(directory, file)).toMatchObject({ text: later, active: { version: 2 } })
+})
