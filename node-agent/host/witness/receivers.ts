@@ -4,7 +4,11 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { callWitness, type WitnessAccess } from "./api.ts"
 
-const rulesSchema = v.object({ receivers: v.array(v.object({ name: v.string() })) })
+const rulesSchema = v.object({
+  receivers: v.array(v.object({ name: v.string() })),
+  rules: v.optional(v.unknown()),
+  heartbeat: v.optional(v.unknown()),
+})
 /** In ms. */
 const timeout = 5_000
 
@@ -26,14 +30,22 @@ export function unwatchedNode({ nodes, witness }: ClusterConfig): Unwatched | un
 }
 
 export async function countReceivers(access: WitnessAccess): Promise<Result<number, string>> {
-  const names = await receiverNames(access)
-  return names.kind === "ok" ? ok(names.value.length) : names
+  const rules = await fetchRules(access)
+  return rules.kind === "ok" ? ok(rules.value.names.length) : rules
 }
 
-export async function receiverNames(access: WitnessAccess): Promise<Result<readonly string[], string>> {
+export interface RulesOutline {
+  /** Of the receivers. */
+  readonly names: readonly string[]
+  /** All other rules as one text without secrets, which is only for comparison. */
+  readonly others: string
+}
+
+export async function fetchRules(access: WitnessAccess): Promise<Result<RulesOutline, string>> {
   const answer = await callWitness(access, { method: "GET", path: "/alerts/rules", timeout })
   if (answer.kind === "error") return answer
   const rules = v.safeParse(rulesSchema, answer.value)
   if (!rules.success) return err("the answer has no list of receivers")
-  return ok(rules.output.receivers.map(({ name }) => name))
+  const { receivers, ...others } = rules.output
+  return ok({ names: receivers.map(({ name }) => name), others: JSON.stringify(others) })
 }
