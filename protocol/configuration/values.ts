@@ -1,4 +1,7 @@
-/** The kinds of single values in a cluster configuration, with their bounds and the reasons for them. */
+/**
+ * The kinds of single values in a cluster configuration, with their bounds and the reasons for them. Those
+ * marked as pure stay out of the bundles of commands that do not parse a configuration.
+ */
 import { type Millis, millis } from "../units.ts"
 import {
   formatUdpAddress,
@@ -14,7 +17,7 @@ import { either, entries, list, single, type Value } from "./schema.ts"
 import { formatLink, isSpareText, parseSpareLink } from "./spare-links.ts"
 
 /** Part of host names, URLs and metrics labels. */
-export const clusterName = pattern(
+export const clusterName = /* @__PURE__ */ pattern(
   /^[a-z0-9][a-z0-9-]{0,62}$/,
   "1 to 63 of a-z, 0-9 and -, not beginning with -",
 )
@@ -39,8 +42,8 @@ export function name<T>(identity: (text: string) => T): Value<T> {
 }
 
 /** 32 bytes in base64url without padding: the last of the 43 characters carries only four bits. */
-export const publicKey = concealed(
-  pattern(
+export const publicKey = /* @__PURE__ */ concealed(
+  /* @__PURE__ */ pattern(
     /^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$/,
     "an Ed25519 public key: 32 bytes as 43 characters of base64url",
     "public key",
@@ -62,7 +65,7 @@ export const argument: Value<string> = single("a string of at most 4096 characte
 )
 
 /** One line of a fence agent's standard input. */
-export const parameterValue: Value<string> = single("a string of one line", (found) =>
+export const parameterValue: Value<string> = /* @__PURE__ */ single("a string of one line", (found) =>
   isArgument(found) && !found.includes("\n") ? found : undefined,
 )
 
@@ -94,12 +97,12 @@ function absolutePath(expected: string): Value<string> {
   return single(expected, (found) => (isArgument(found) && found.startsWith("/") ? found : undefined))
 }
 
-export const fenceAgent = pattern(
+export const fenceAgent = /* @__PURE__ */ pattern(
   /^fence_[a-z0-9_]{1,40}$/,
   "an agent of fence-agents, for example fence_ipmilan",
 )
 
-export const watchdogDevice = pattern(
+export const watchdogDevice = /* @__PURE__ */ pattern(
   /^\/dev\/[A-Za-z0-9][A-Za-z0-9._/-]{0,60}$/,
   "a watchdog's device, for example /dev/watchdog0",
 )
@@ -146,7 +149,7 @@ export function address(defaultPort: number): Value<UdpAddress> {
   return { ...value, show: formatUdpAddress }
 }
 
-const spareLink: Value<SpareLink> = single(
+const spareLink: Value<SpareLink> = /* @__PURE__ */ single(
   'a serial line with a standard baud rate, for example "serial:/dev/ttyS0,115200", a shared disk, for example "disk:/dev/disk/by-id/wwn-0x5000c500a1b2c3d4", or "none"',
   (found) => (typeof found === "string" ? parseSpareLink(found) : undefined),
 )
