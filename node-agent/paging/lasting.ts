@@ -30,6 +30,7 @@ const sentWithinMs = 60_000
 const waitsMs: Readonly<Partial<Record<EventKind, number>>> = {
   // Less than `group_wait`, so that the page for the lost node says that quorum went with it.
   "voice-lost": 4_000,
+  "node-outdated": 4_000,
   // A service may be slow to start, and a check may not have run yet.
   "service-down": longestWaitMs,
   "check-failing": longestWaitMs,

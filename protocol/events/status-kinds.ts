@@ -11,6 +11,11 @@ export const statusKinds = {
   "receivers-differ": opens("warning", "site", "has nodes that cannot share their alert receivers", {
     advice: "A node may be unable to page while the witness is unreachable. `quorumbeat status` says why.",
   }),
+  "node-outdated": opens("critical", "node", "is outdated and may not run services", {
+    advice:
+      "Its machine was probably restored from a backup, and the other nodes may be running the services. `quorumbeat status` on that node gives the steps.",
+    manual: "how-to/recover/node.md#a-machine-was-restored-from-a-backup-or-reverted-to-a-snapshot",
+  }),
   "restart-blocked": opens("warning", "node", "has an agent that will not start again", {
     advice:
       "Do not restart the agent or its machine yet. `quorumbeat status` there names the file to repair.",

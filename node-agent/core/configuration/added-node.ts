@@ -16,6 +16,7 @@ import { type CommandResult, refused } from "../step/effects.ts"
 import { log } from "../step/step.ts"
 import { helloWait, listenTimeOf } from "../ticket/listen-time.ts"
 import type { ChangeState, ChangeStep, ConfigurationState } from "./state.ts"
+import { type UnknownNode, unknownNodeText } from "./unknown-node.ts"
 
 /** The node for which this one withholds its vote. It still counts when silent, since it may be rebooting. */
 export function addedNodeOf({ config, configuration }: ChangeState): ConfigurationState["addedNode"] {
@@ -29,7 +30,7 @@ export function addedNodeOf({ config, configuration }: ChangeState): Configurati
 export function yieldToAddedNode(step: ChangeStep): boolean {
   const { node, now } = step
   const { config, configuration, links, self, membership, leaving, view } = node
-  const { id, at, inUse } = links.stranger ?? {}
+  const { id, at, inUse, address } = links.stranger ?? {}
   if (id === undefined || at !== now || inUse === undefined || addedNodeOf(node) !== undefined) return false
   // The change that is in progress here may be the one that adds the node.
   if ((configuration.prepared ?? configuration.adopting ?? view?.joint) !== undefined) return false
@@ -42,8 +43,8 @@ export function yieldToAddedNode(step: ChangeStep): boolean {
   const members = membership.kind === "operational" ? (view?.members ?? []) : []
   const isRingOutdated = isQuorate && version > config.version && hasMajority(node, members)
   if (!(isRingOutdated || (hasMajority(node, [self.id]) && (isCompeting || isNewer)))) return false
-  node.configuration = { ...configuration, addedNode: { id, version, outdated: config.checksum } }
-  log(step, "error", "configuration-outdated", { node: id, version })
+  node.configuration = { ...configuration, addedNode: { id, version, address, outdated: config.checksum } }
+  log(step, "error", "configuration-outdated", { node: id, version, address })
   if (membership.kind !== "booting" && leaving !== "departed")
     enterGather(step, "configuration-outdated", undefined)
   return true
@@ -79,13 +80,13 @@ export function refusalOfRestored(
   if (added !== undefined)
     return refused(
       "no-quorum",
-      `this node's configuration is outdated: it lacks the node with id ${added.id}. See quorumbeat status`,
+      `this node's configuration is outdated: it lacks the ${unknownNodeText(added)}. See quorumbeat status`,
     )
   const rival = rivalOf(node, now)
   if (rival !== undefined)
     return refused(
       "still-here",
-      `a node with id ${rival.id} runs with version ${rival.version}, and this node's configuration lacks it. ` +
+      `a ${unknownNodeText(rival)} runs with version ${rival.version}, and this node's configuration lacks it. ` +
         "If this machine was restored from a backup, follow docs/how-to/recover/node.md. If the other node " +
         "no longer belongs to the cluster, stop its agent first",
     )
@@ -101,7 +102,7 @@ export function refusalOfRestored(
  * Only a peer or the witness could bring that configuration, and all peers may have been replaced. This is
  * for the status, and no right depends on it.
  */
-export function successorOfPeers(node: ChangeState, now: Instant): ReturnType<typeof rivalOf> {
+export function successorOfPeers(node: ChangeState, now: Instant): UnknownNode | undefined {
   const { config, links, peers, sessions } = node
   const rival = rivalOf(node, now)
   if (rival === undefined || rival.version <= config.version || !links.stranger?.inUse?.isQuorate)
@@ -110,12 +111,10 @@ export function successorOfPeers(node: ChangeState, now: Instant): ReturnType<ty
 }
 
 /** An unknown node that is still calling, and has quorum or a newer configuration. */
-function rivalOf(
-  { config, links: { stranger }, peers }: ChangeState,
-  now: Instant,
-): { readonly id: NodeId; readonly version: number } | undefined {
+function rivalOf({ config, links: { stranger }, peers }: ChangeState, now: Instant): UnknownNode | undefined {
   if (stranger?.inUse === undefined || peers.has(stranger.id)) return undefined
   if (elapsed(stranger.at, now) >= helloWait) return undefined
+  const { id, address } = stranger
   const { version, isQuorate } = stranger.inUse
-  return isQuorate || version > config.version ? { id: stranger.id, version } : undefined
+  return isQuorate || version > config.version ? { id, version, address } : undefined
 }

@@ -54,5 +54,6 @@ export function strangerHeard(
 ): string | undefined {
   if (stranger === undefined || peers.has(stranger.id) || elapsed(stranger.at, now) >= heardWithin)
     return undefined
-  return `a node with id ${stranger.id} is running, and is missing from this node's configuration`
+  const where = stranger.address === undefined ? "" : ` at ${stranger.address}`
+  return `a node with id ${stranger.id} is running${where}, and is missing from this node's configuration`
 }

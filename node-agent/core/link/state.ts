@@ -213,7 +213,13 @@ export interface Links {
   /** This node's spare links that cannot carry the ring, as the host last reported. */
   unfit?: readonly UnfitLink[]
   /** The latest authentic hello of a node that this configuration lacks (SPEC FQ17, LC32). */
-  stranger?: { readonly id: NodeId; readonly at: Instant; readonly inUse?: ConfigurationInUse | undefined }
+  stranger?: {
+    readonly id: NodeId
+    readonly at: Instant
+    readonly inUse?: ConfigurationInUse | undefined
+    /** Missing if it came from the address of a peer. */
+    readonly address?: string | undefined
+  }
   /** Pings that wait for their answers. */
   waiting: readonly Ping[]
   /** Questions of this node, at most one for each other node. */

@@ -50,7 +50,7 @@ export class RemovalNotices {
     const key = hello && this.#key(keyId, sender)
     if (hello === undefined || key === undefined) return undefined
     // The caller may have been added while this node was away, which rules out a forced quorum (SPEC FQ17).
-    if (!node.peers.has(sender)) deliver({ kind: "datagram-received", link: "wan", bytes })
+    if (!node.peers.has(sender)) deliver({ kind: "datagram-received", link: "wan", bytes, address })
     if (hello.isForced) deliver({ kind: "forced-stranger-heard", node: sender })
     // An edited file proves no removal. Only a version that a ring has ordered has a document.
     if (configuration.document === undefined) return undefined

@@ -189,6 +189,7 @@ function sizeOf({ effects, opened, sealed }: PlainStep): number {
 function isPlain(step: LoggedStep): step is PlainStep {
   const { event, effects, opened, sealed } = step
   if (event.kind !== "datagram-received" && event.kind !== "deadline-reached") return false
+  if (event.kind === "datagram-received" && event.address !== undefined) return false
   return Math.max(effects.length, opened.length, sealed.length) <= most && effects.every(isRoutine)
 }
 

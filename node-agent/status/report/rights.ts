@@ -1,7 +1,8 @@
 /** The part of the status that says what a node may do: its ring lease, its quorum and its tickets. */
 
-import { type Instant, type NodeId, remaining } from "../../../protocol/units.ts"
+import { type Instant, remaining } from "../../../protocol/units.ts"
 import { addedNodeOf, successorOfPeers } from "../../core/configuration/added-node.ts"
+import type { UnknownNode } from "../../core/configuration/unknown-node.ts"
 import { hasQuorum, quorumUntil } from "../../core/quorum/rights.ts"
 import { quorumVoteFreeIn } from "../../core/quorum/watch.ts"
 import type { NodeState } from "../../core/state.ts"
@@ -23,7 +24,7 @@ export interface RightsStatus {
     /** All members that are new or have lost their record, also while the whole site lets them vote. */
     readonly catching_up?: readonly string[]
     /** The node, unknown to this one, that shows its configuration to be outdated (SPEC LC32). */
-    readonly outdated_by?: { readonly id: NodeId; readonly version: number }
+    readonly outdated_by?: UnknownNode
   }
   readonly mandates: readonly TicketStatus[]
 }
@@ -47,7 +48,7 @@ export function rightsStatus(node: NodeState, now: Instant): RightsStatus {
       witness_vote_free_in_ms: quorumVoteFreeIn(node, now),
       ...(forgetful.length > 0 && { without_record: forgetful.map((id) => nameOf(node, id)) }),
       ...(recordLost.length > 0 && { catching_up: recordLost.map((id) => nameOf(node, id)) }),
-      ...(added && { outdated_by: { id: added.id, version: added.version } }),
+      ...(added && { outdated_by: { id: added.id, version: added.version, address: added.address } }),
     },
     mandates: [...node.tickets.values()]
       .filter((state) => needsTicket(node, state.ticket))

@@ -172,7 +172,7 @@ describe("a cluster that was never changed live", () => {
       ({ rights: { voice } }) => !voice.held && voice.outdated_by?.version === 2,
     )
     await lab.undisturbed(before, 4_000)
-    expect((await agent.complaints()).join()).toContain("its configuration is outdated")
+    expect((await agent.complaints()).join()).toMatch(/its configuration is outdated: .* id \d+ at 127\./)
     await agent.stop(timeout)
     writeFileSync(configFile, of(2, 2))
     rmSync(join(agent.node.stateDirectory, "state.json"))

@@ -9,6 +9,7 @@ import { answerAt } from "../world/status.ts"
 import {
   bootsAfterRemoval,
   faultOfReturn,
+  pairActsUntilHello,
   pairReturns,
   type Restore,
   restoreSchedules,
@@ -96,6 +97,22 @@ function restoredOnPurpose() {
   return world
 }
 
+test("[LC32] the status has the address from which the newer node was heard", () => {
+  const world = reverted(usual)
+  world.start(1)
+  world.run(10_000)
+  expect(reasonsOf(judge(answerAt(world, 1))).join()).toContain("node with id 2 at 192.0.2.3")
+})
+
+test("[LC32] a service that has stopped is not shown as stopping", () => {
+  const world = pairActsUntilHello(1)
+  world.run(10_000)
+  for (const id of [1, 2])
+    expect(answerAt(world, id).status.services).toMatchObject([
+      { state: "stopped", reason_code: "no-quorum" },
+    ])
+})
+
 test("[LC32] after a deliberate restore, a returning machine without quorum stops nothing", () => {
   const world = restoredOnPurpose()
   expect(world.runUntil(() => !runsOnFirst(world), 60_000)).toBe(false)
@@ -149,7 +166,7 @@ test.each([
 test("[LC34] a node that has acted accepts no change while it hears a newer node without quorum", () => {
   const world = restoredOnPurpose()
   world.run(10_000)
-  expect(apply(world, 1, cluster(1, 2, {}))).toMatch(/^refused: .*id 2 runs with version 3/)
+  expect(apply(world, 1, cluster(1, 2, {}))).toMatch(/^refused: .*id 2 at 192.0.2.3 runs with version 3/)
   world.powerOff(2)
   world.run(10_000)
   expect(apply(world, 1, cluster(1, 2, {}))).toContain("version 2 is active")

@@ -143,7 +143,7 @@ export function bootsAfterRemoval(world: World, isWitnessLost = false): string |
 }
 
 /** The first two of five nodes go back to the time when they were a pair, and so have a majority together. */
-export function pairReturns(seed: number, away: number): string | undefined {
+function revertedPair(seed: number): World {
   const pair = started(cluster(2, 1), seed)
   const world = started(cluster(5, 4), seed)
   answerStrangers(world)
@@ -152,6 +152,30 @@ export function pairReturns(seed: number, away: number): string | undefined {
     world.host(id).config = pair.config
     world.cut(id, "@witness")
   }
+  return world
+}
+
+/** The restored pair runs the service on n1, until `hearer` alone gets a hello of a newer node. */
+export function pairActsUntilHello(hearer: 1 | 2): World {
+  const world = revertedPair(1)
+  const cutOff = (id: number) => {
+    for (const other of [3, 4, 5, "@witness"]) world.cut(id, other)
+  }
+  world.tolerate(() => true)
+  for (const id of [1, 2]) cutOff(id)
+  for (const id of [1, 2]) world.start(id)
+  if (!world.runUntil(() => runsOnFirst(world), 30_000)) throw new Error("n1 did not start the service")
+  world.run(10_000)
+  world.heal()
+  world.cut(hearer, "@witness")
+  cutOff(3 - hearer)
+  if (!world.runUntil(() => world.core(hearer).configuration.addedNode !== undefined, 10_000))
+    throw new Error("no hello")
+  return world
+}
+
+export function pairReturns(seed: number, away: number): string | undefined {
+  const world = revertedPair(seed)
   if (!world.runUntil(() => world.active(ledger).length === 1, 60_000)) return "no failover"
   const owner = `${world.active(ledger)}`
   world.run(away)

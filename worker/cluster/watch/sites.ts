@@ -14,6 +14,7 @@
  *   recalled                          -- dead_man_ms without post -> assumed
  */
 
+import { knownKind } from "../../../protocol/events/catalogue.ts"
 import {
   type Incarnation,
   type NodeId,
@@ -303,8 +304,18 @@ function nodeEvents(
   ]
 }
 
-/** Loss of quorum is not reported if another membership of the site reports quorum within this time. */
 const quorumGraceMs = 10_000
+
+/** Loss of quorum is not reported if another membership of the site reports quorum within this time. */
+function quorumGraceOf(configuration: WitnessConfiguration, { problems }: Summary): number {
+  const { voice_ttl_ms: ttl, dead_man_ms: deadMan, sites } = configuration
+  // An outdated node knows nothing of the site's real members, which may send only keepalives. Beside other
+  // sites, they may send only every tenth (SPEC LC32.6, W16.4).
+  if (problems?.open.some(({ kind = "" }) => knownKind(kind) === "node-outdated"))
+    return sites.length > 1 ? 4 * deadMan : deadMan
+  // The half that has the quorum lease renews it more often than this.
+  return Math.max(quorumGraceMs, ttl / 2)
+}
 
 function noteQuorum(
   known: SiteWatch["voice"],
@@ -332,8 +343,7 @@ function noteQuorum(
   }
   const refusedRing = state.voice === "held" ? ring : known?.refusedRing
   if (known?.kind !== "held") return { voice: known && { ...known, refusedRing }, events: [] }
-  // The half that has the quorum lease renews it more often than this.
-  const grace = Math.max(quorumGraceMs, configuration.voice_ttl_ms / 2)
+  const grace = quorumGraceOf(configuration, summary)
   // A healthy site posts rarely, so its last report with quorum may be older than the grace period.
   const { missedAt = now - known.heldAt < grace ? known.heldAt : now } = known
   if (now - missedAt < grace) return { voice: { ...known, missedAt, refusedRing }, events: [] }

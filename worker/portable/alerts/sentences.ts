@@ -38,6 +38,7 @@ const recoveries: Readonly<Partial<Record<EventKind, string>>> = {
   "receiver-failing": "accepts notifications again, or was replaced",
   "site-degraded": "has recovered from the reported problem",
   "receivers-differ": "has the same alert receivers on its nodes again",
+  "node-outdated": "is no longer outdated",
   "restart-blocked": "can restart its agent again",
   "health-port-unbound": "listens on its health ports again",
   "profile-unsuited": "suits its timing profile again",

@@ -49,6 +49,9 @@ export function shownReason(
     return awaitsOnlyOldLeases(node, now)
       ? { code: "awaiting-lease-expiry", node: nameOf(node, assignment.owner) }
       : { code: "no-quorum" }
+  // Only a membership with quorum ends an assignment, so the placement still waits for a stop that is done.
+  const ownerPhase = assignment && node.view?.phases.get(assignment.owner)?.get(service)?.phase
+  if (planned?.code === "stopping" && ownerPhase === "stopped") return { code: "no-quorum" }
   // A membership without quorum has a plan too, but the service may well be running on the other side.
   const isStart = planned?.code === "starting" || planned?.code === "awaiting-lease-expiry"
   return isStart ? { code: "no-quorum" } : planned

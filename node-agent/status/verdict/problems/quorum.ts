@@ -1,5 +1,6 @@
 /** Problems with the right to run services: membership, quorum and tickets. */
 import { type Advice, command, remedy } from "../../../../protocol/remedy.ts"
+import { unknownNodeText } from "../../../core/configuration/unknown-node.ts"
 import { holdText, type StartHold } from "../../../core/step/start-hold.ts"
 import { type Advised, entry, givenRemedy, noIncident, type OfNode, pages, pagesOneOf } from "./entry.ts"
 import { nodeTarget, ofOtherSite, thisNode, thisSite } from "./targets.ts"
@@ -39,14 +40,14 @@ export const quorumProblems = {
       remedy`This node was probably removed. Run ${command("quorumbeat status")} on a node that runs the services. If that does not list this node, uninstall Quorumbeat here.`,
     paging: pages("witness-unreachable", thisNode),
   }),
-  "added-node-heard": entry<{ id: number; version: number }>({
+  "added-node-heard": entry<{ id: number; version: number; address?: string | undefined }>({
     means: "The node hears a node that joined after its own configuration was written.",
     severity: "outage",
-    text: ({ id, version }, from) =>
-      `${from.node} may not run services, because its configuration is outdated: it lacks the node with id ${id}, which was heard with version ${version}`,
+    text: (added, from) =>
+      `${from.node} may not run services, because its configuration is outdated: it lacks the ${unknownNodeText(added)}, which was heard with version ${added.version}`,
     fix: () =>
       "This machine was probably restored from before that node joined, or was off while all its peers were replaced. Stop the agent, copy cluster.toml from that node, delete state.json, and start the agent. If that node no longer belongs to the cluster, stop its agent instead, and restart the agent here.",
-    paging: pages("voice-lost", thisSite),
+    paging: pages("node-outdated", thisNode),
   }),
   "record-outdated": entry<{ peer: string }>({
     means: "Another node knows a later start of this node than its `state.json` does.",
@@ -55,7 +56,7 @@ export const quorumProblems = {
       `${from.node} may not run services, because its state.json is outdated: ${peer} is running, and remembers a later start`,
     fix: () =>
       "This machine was probably restored from a backup, or copied. Make sure that no other copy of it runs. Then stop the agent, copy cluster.toml from a running node, delete state.json, and start the agent.",
-    paging: pages("voice-lost", thisSite),
+    paging: pages("node-outdated", thisNode),
   }),
   "no-ring": entry<{ membership: string }>({
     means: "The node is forming or leaving a ring.",

@@ -39,6 +39,11 @@ const steps: readonly LoggedStep[] = [
     event: { kind: "service-stopped", service: serviceName("π"), operation: 1 },
     ...{ effects: [], opened: [], sealed: [] },
   },
+  {
+    at: instant(5500),
+    event: { kind: "datagram-received", link: "wan", bytes: bytes(9, 1), address: "192.0.2.3" },
+    ...{ effects: [], opened: [], sealed: [] },
+  },
   timerStep(renewal("a", "1.2", 6400.125), send, renewal("b", "1.3", 6400.5)),
   timerStep(renewal("b", "1.4", 6600), renewal("a", "1.2", 6600)),
 ]
