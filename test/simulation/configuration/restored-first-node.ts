@@ -188,6 +188,14 @@ export function pairReturns(seed: number, away: number): string | undefined {
   return isShared ? `the service runs on ${world.active(ledger)}` : undefined
 }
 
+/** Only n2 hears a newer node. The owner n1 must stop when it learns that, and not when its right lapses. */
+function ownerStopsWithRing(): string | undefined {
+  const world = pairActsUntilHello(2)
+  const activation = () => world.core(1).activations.get(ledger)
+  world.runUntil(() => activation()?.right === undefined, 10_000)
+  return activation()?.reason.includes("unknown node") ? undefined : `n1 stopped as ${activation()?.reason}`
+}
+
 const layout = "1x2"
 
 export const restoreSchedules = {
@@ -204,6 +212,7 @@ export const restoreSchedules = {
   },
   "first-node-reverted-running": { layout, play: () => stopsAtHello(reverted(usual)) },
   "first-pair-reverted": { layout, play: () => pairReturns(1, 10_000) },
+  "first-pair-reverted-running": { layout, play: ownerStopsWithRing },
   "first-node-removed": { layout, play: () => bootsAfterRemoval(reverted(usual)) },
   "first-node-removed-witness-lost": { layout, play: () => bootsAfterRemoval(reverted(usual), true) },
 } as const
@@ -269,6 +278,12 @@ export const restoreMutations: readonly Mutation[] = [
     "[LC32] a node that yields stops its services at once",
     ["node.ts", 'giveUpAll(step, "its configuration is outdated")', "undefined"],
     "first-node-reverted-running",
+  ),
+  without(
+    "added-node-lease-used-up-in-ring",
+    "[LC32] an owner stops its services at once when another member yields",
+    ["recovery/install.ts", "reports.get(id)?.hearsStranger === true", "false"],
+    "first-pair-reverted-running",
   ),
   without(
     "removed-first-node-acts",
