@@ -24,13 +24,14 @@ export interface ProblemWatch {
 export const noProblems: ProblemWatch = { problems: [], troubledSince: undefined }
 
 const usualWaitMs = 20_000
+const shortWaitMs = 4_000
 /** No problem waits longer, even if problems keep replacing each other. */
 export const longestWaitMs = 40_000
 const sentWithinMs = 60_000
 const waitsMs: Readonly<Partial<Record<EventKind, number>>> = {
   // Less than `group_wait`, so that the page for the lost node says that quorum went with it.
-  "voice-lost": 4_000,
-  "node-outdated": 4_000,
+  "voice-lost": shortWaitMs,
+  "node-outdated": shortWaitMs,
   // A service may be slow to start, and a check may not have run yet.
   "service-down": longestWaitMs,
   "check-failing": longestWaitMs,
@@ -59,9 +60,7 @@ export function watchProblems(
   for (const problem of shown) {
     if (next.has(keyOf(problem))) continue
     const { since = now, isLasting: wasLasting = false, pagedBy: previous } = known.get(keyOf(problem)) ?? {}
-    // An echo must not count as lasting before the problem that it repeats does.
-    const wait = problem.isEcho ? longestWaitMs : ((problem.kind && waitsMs[problem.kind]) ?? usualWaitMs)
-    const isLasting = wasLasting || isOverdue || (!isStarting && now - since >= wait)
+    const isLasting = wasLasting || isOverdue || hasLasted(problem, now - since, isStarting)
     // The node that raises the problem's event comes first, so that both give one page.
     // A link is the one own problem that two nodes have.
     const ofOwn = problem.kind === "link-down" ? [problem.node] : []
@@ -98,6 +97,14 @@ export function watchProblems(
     )
       next.set(key, problem)
   return { problems: [...next.values()], troubledSince }
+}
+
+function hasLasted({ code, kind, isEcho }: OpenProblem, shownMs: number, isStarting: boolean): boolean {
+  // Refused data is no part of a normal start, and a reverted machine has always just started.
+  if (code === "data-refused") return shownMs >= shortWaitMs
+  // An echo must not count as lasting before the problem that it repeats does.
+  const wait = isEcho ? longestWaitMs : ((kind && waitsMs[kind]) ?? usualWaitMs)
+  return !isStarting && shownMs >= wait
 }
 
 export function keyOf(problem: OpenProblem): string {

@@ -17,7 +17,7 @@ import { withForceAdvice } from "./forced.ts"
 import { doubtBetweenSites, withLinkDoubts } from "./links.ts"
 import { nextFailureOf, unknownBecause, withLeaseWarning } from "./next-failure.ts"
 import { type ClusterFinding, problemOf } from "./problems/catalogue.ts"
-import { adviceForFlaws } from "./services/copies.ts"
+import { adviceForFlaws, refusedData } from "./services/copies.ts"
 import { withDataLines } from "./services/local-data.ts"
 import { withPointerDoubts } from "./services/pointers.ts"
 import { siteLossProblems } from "./site-loss.ts"
@@ -121,7 +121,11 @@ export function judge(answer: StatusAnswer, from: Viewpoint = onThisNode): Verdi
     const isRefused = ["refused:counter-not-rising", "node-runs-elsewhere", "restored"].includes(reason ?? "")
     const fix = isRefused ? undefined : withForceAdvice(status, quorumAdvice(status.rights.voice))
     const detail = isRefused ? undefined : unreachedVoters(status)
-    return noRights(problemOf({ code: "no-quorum", detail, remedy: fix }, from), ...faultsIn(answer, from))
+    return noRights(
+      problemOf({ code: "no-quorum", detail, remedy: fix }, from),
+      ...status.services.flatMap(refusedData),
+      ...faultsIn(answer, from),
+    )
   }
   const isForced = status.forced?.here === true
   const found = {

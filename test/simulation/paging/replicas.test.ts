@@ -1,10 +1,13 @@
 /** What a pair with replicated data pages. */
 import { expect, test } from "vitest"
 import { type InstanceNote, noSpace } from "../../../node-agent/core/step/replica.ts"
+import { judge, reasonsOf } from "../../../node-agent/status/verdict/verdict.ts"
 import { nodeId } from "../../../protocol/units.ts"
+import { noCopies } from "../../../worker/portable/arbiter/copies.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import { WitnessedWorld } from "../../support/witnessed-world.ts"
 import { ledger, withDatabases } from "../replicas/setup.ts"
+import { answerAt, statusAt } from "../world/status.ts"
 
 function started(): WitnessedWorld {
   const cluster = new WitnessedWorld(withDatabases(calmConfigOf("1x2")), { seed: 1, pagesDirectly: true })
@@ -57,4 +60,71 @@ test("[A23] a mirror that fills up pages a warning, then a critical alert, and r
   show()
   cluster.finish()
   expect(cluster.live).toEqual([])
+})
+
+/** As after `init`, a lone node waits 40 s for the witness's vote. The witness checks for copies. */
+function startedWithSlowVote(): WitnessedWorld {
+  const config = withDatabases(calmConfigOf("1x2", { timings: { voice_ttl_ms: 40_000 } }))
+  const cluster = new WitnessedWorld(config, { seed: 1, pagesDirectly: true })
+  cluster.world.witness.copies = noCopies
+  cluster.world.replicas.sharesNetwork = true
+  cluster.world.start()
+  cluster.run(50)
+  return cluster
+}
+
+test.each([
+  { when: "while it waits for the witness's vote", what: "data-and-state", isWitnessUp: true, within: 35 },
+  { when: "without the witness", what: "data", isWitnessUp: false, within: 75 },
+] as const)("[A23] a reverted standby pages its database $when", ({ what, isWitnessUp, within }) => {
+  const cluster = startedWithSlowVote()
+  const { world, receiver } = cluster
+  const snapshot = world.snapshot(2, ledger)
+  cluster.run(20)
+  world.revert(snapshot, what)
+  cluster.run(20)
+  world.powerOff(1)
+  cluster.run(120)
+  world.witness.up = isWitnessUp
+  world.start(2)
+  cluster.run(within)
+  expect(statusAt(world, 2).rights.voice.held).toBe(false)
+  expect(receiver.received.flatMap(({ incidents }) => incidents)).toContainEqual(
+    expect.objectContaining({
+      severity: "critical",
+      title: "service ledger is down",
+      detail: expect.stringContaining("n2 has lost some of its data"),
+    }),
+  )
+  cluster.run(60)
+  expect(cluster.told.filter((page) => page.includes("service-down"))).toEqual([
+    "trigger: service-down service ledger",
+  ])
+  world.witness.up = true
+  world.start(1)
+  cluster.finish()
+  expect(cluster.violations).toEqual([])
+})
+
+test.each([
+  ["keeps running", false],
+  ["restarts", true],
+])("[A23] a standby that is cut off from a running primary and %s pages no outage", (_, restarts) => {
+  const cluster = startedWithSlowVote()
+  const { world } = cluster
+  world.cut(1, 2)
+  cluster.run(10)
+  if (restarts) {
+    world.kill(2)
+    world.start(2)
+  }
+  cluster.run(90)
+  expect(statusAt(world, 2).services[0]?.reason).toContain("n2 has lost some of its data")
+  expect(
+    reasonsOf(judge(answerAt(world, 2)))
+      .join()
+      .includes("even with quorum"),
+  ).toBe(restarts)
+  expect(world.active(ledger)).toEqual([1])
+  expect(cluster.told.join()).not.toContain("service-down")
 })

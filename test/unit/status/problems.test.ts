@@ -73,6 +73,7 @@ const cases: { readonly [Code in ProblemCode]: Case<Code> } = {
   leftover: ["service-stop-failed web own", {}],
   "leftover-on-peer": ["- n2", {}],
   "primary-down": ["replica-fault web", { site: undefined }],
+  "data-refused": ["service-down web", {}],
   "replica-note": ["writes-missing n2", { topic: writesMissing }],
   "writes-wait": ["service-waits web", { count: 1 }],
   "writes-stalled": ["service-stalled web", { witnessCounts: true }],

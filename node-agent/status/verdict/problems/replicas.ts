@@ -33,6 +33,14 @@ export const replicaProblems = {
       excused,
     ),
   }),
+  "data-refused": entry<OfService & Detailed>({
+    means: "The membership has no quorum, and none of its nodes has data that could be promoted.",
+    severity: "outage",
+    text: ({ service, detail }) => `service ${service} could not start even with quorum: ${detail}`,
+    fix: () =>
+      "Bring back a node that has all writes, or repair the connection to it. If there is none, follow docs/how-to/recover/database.md once the site has quorum.",
+    paging: pages("service-down", theService),
+  }),
   "replica-note": entry<Note>({
     means: "An instance has a fault, or has not caught up. Missing writes and a lack of space are critical.",
     severity: "warning",

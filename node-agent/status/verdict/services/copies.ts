@@ -1,6 +1,9 @@
 /** What the status says about the copies of a service's data (SPEC RS37). */
 import { command, type Remedy, remedy } from "../../../../protocol/remedy.ts"
 import type { ReplicaStatus, ReplicationStatus } from "../../../core/service/replicas/status.ts"
+import type { ServiceEntry } from "../../report/status.ts"
+import { problemOf } from "../problems/catalogue.ts"
+import type { Problem } from "../verdict.ts"
 
 const flawWords = {
   "no-data": "no data",
@@ -17,6 +20,21 @@ export function dataWords({ flaw, in_sync, transition }: ReplicaStatus): string 
 export const undetectedWords = {
   "older-agents": "data restored from a snapshot would not be noticed (older agents)",
   "no-marks": "data restored from a snapshot would not be noticed (no high-water mark)",
+}
+
+/**
+ * For a node without quorum, which may wait over a minute for the witness's vote (SPEC A23.10). A node that
+ * still knows an owner is left out, because it has probably just been cut off from a running primary.
+ */
+export function refusedData({
+  name,
+  down,
+  owner,
+  reason = "",
+  excluded = [],
+}: ServiceEntry): readonly Problem[] {
+  const isRefused = down && owner === undefined && excluded.some(({ code }) => code in flawWords)
+  return isRefused ? [problemOf({ code: "data-refused", service: name, detail: reason })] : []
 }
 
 /** For a service that is down. Undefined unless the in-sync copies are refused, or were removed. */
