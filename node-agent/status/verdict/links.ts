@@ -58,7 +58,7 @@ function absence({ name, state, heard_ms }: Peer): Problem {
 /** Rejected datagrams prove nothing, so they only explain a silence, and are never a fault by themselves. */
 function whyUnheard(answer: StatusAnswer, peer: Peer, from: Viewpoint): readonly Problem[] {
   if (peer.sends_earlier_start === true)
-    return [problemOf({ code: "node-outdated", node: peer.name, self: from.node })]
+    return [problemOf({ code: "node-rejected", node: peer.name, self: from.node })]
   return peer.other_ring_key === true ? [ringKeyProblem(peer.name, from)] : wrongAddresses(answer, peer)
 }
 

@@ -53,7 +53,7 @@ test("[LN15] the rejecting node says why the other is missing, and does not advi
   expect(codes()).toContain("node-absent")
   world.start(1)
   world.run(20_000)
-  expect(codes()).toContain("node-outdated")
+  expect(codes()).toContain("node-rejected")
   expect(codes()).not.toContain("node-absent")
   world.powerOff(1)
   world.run(10_000)

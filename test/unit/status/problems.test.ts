@@ -79,7 +79,7 @@ const cases: { readonly [Code in ProblemCode]: Case<Code> } = {
   "writes-stalled": ["service-stalled web", { witnessCounts: true }],
   "site-loss": ["- web planned", { cause: "standby" }],
   "node-absent": ["node-down n2", { state: "down", wasHeard: true }],
-  "node-outdated": ["site-unreachable south", { node: "n3" }],
+  "node-rejected": ["site-unreachable south", { node: "n3" }],
   "other-ring-key": ["site-unreachable south", { node: "n3" }],
   "other-configuration": ["node-down n2", { version: 3, ownVersion: 2 }],
   "wrong-address": ["link-down n1-n2 link 2 own", { link: 2, address: "10.0.0.9", expected: "10.0.0.2" }],

@@ -53,7 +53,7 @@ export const networkProblems = {
       "Copy ring.key from a node that has quorum to the node that is left out, and restart the agent there. If that node was restored from a backup, copy cluster.toml too.",
     paging: pagesOneOf(["node-down", "site-unreachable"], unheardNode, ofOtherSite),
   }),
-  "node-outdated": entry<OfNode & { self: string }>({
+  "node-rejected": entry<OfNode & { self: string }>({
     means: "A node is running, but is rejected because its `state.json` is outdated.",
     severity: "warning",
     joinedBy: "node",
