@@ -7,7 +7,7 @@ import { rejoinSteps } from "../../../node-agent/simulation/replicas/rejoin.ts"
 import { type NodeId, serviceName } from "../../../protocol/units.ts"
 import { restart } from "../quorum/outdated-record.ts"
 import { answerAt } from "../world/status.ts"
-import type { World } from "../world/world.ts"
+import type { Snapshot, World } from "../world/world.ts"
 import { takesWrites } from "./replicas.ts"
 
 const ledger = serviceName("ledger")
@@ -101,15 +101,12 @@ export const diskFaults = {
   /** The agent was restarted after the snapshot, so its peers reject the reverted machine (SPEC V12.14). */
   "machine-rejected"(scene) {
     const { world, pick, all } = scene
-    // With an old record, the node uses a ring id a second time, and may differ from itself in that ring.
-    world.tolerate(
-      (rule, what) => rule === "R9" || (rule === "I4" && /^nodes (\d+) and \1 differ/.test(what)),
-    )
     const snapshot = world.snapshot(pick(all), ledger)
     const { id } = snapshot
     for (let count = pick([1, 2]); count > 0; count -= 1) restart(world, id)
     takesWrites(world, 60_000)
     world.run(rememberedAfter.nodes)
+    tolerateRepeatedRings(world, snapshot)
     world.revert(snapshot, "data-and-state")
     world.start(id)
     world.run(5_000)
@@ -137,6 +134,23 @@ function olderBy({ world, pick, all }: Scene, age: number) {
   const snapshot = world.snapshot(pick(all), ledger)
   world.run(age)
   return snapshot
+}
+
+/**
+ * A reverted node counts its forgotten starts again, and so repeats the ids of the rings that it represented in
+ * them. It may differ from itself in those rings. All other rings are checked as usual.
+ */
+function tolerateRepeatedRings(world: World, { id, state }: Snapshot): void {
+  const kept = state.disk?.incarnation ?? 0
+  const latest = world.host(id).disk?.incarnation ?? 0
+  const reports: Readonly<Record<string, RegExp>> = {
+    R9: new RegExp(String.raw`^ring \d+\.${id}\.(\d+) `),
+    I4: new RegExp(String.raw`^nodes ${id} and ${id} differ at \d+\.${id}\.(\d+)\|`),
+  }
+  world.tolerate((rule, what) => {
+    const incarnation = Number(reports[rule]?.exec(what)?.[1])
+    return incarnation > kept && incarnation <= latest
+  })
 }
 
 const isRejected = (world: World, id: NodeId): boolean =>
