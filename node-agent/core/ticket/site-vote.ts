@@ -140,7 +140,7 @@ export function afterVote(
   noteVote(step, message, uncontestedAfter(node, receivedAt))
   if (site !== node.self.site) {
     reportGivenAway(step, before)
-    updateTicket(node, ticket, (state) => abandoned(state, now))
+    updateTicket(node, ticket, (state) => yielded(state, now))
   }
   if (!isOrderedHere) return
   updateTicket(node, ticket, (state) => (state.ordering?.number === number ? { ordering: undefined } : {}))
@@ -179,7 +179,18 @@ function uncontestedAfter(
   return view.voice.deadline && earliest(until, view.voice.deadline)
 }
 
-/** The site voted for another site. Its own claim ends, and its next claim has a higher epoch. */
+/**
+ * The site voted for another site, which ends its own claim. The other members may never have heard of a
+ * claim above every epoch that the site has voted for, so the next coordinator may use that epoch again. This
+ * member must then count its votes. That is safe, because the site has not held the ticket at that epoch, and
+ * has freed no voter (SPEC M1.5).
+ */
+function yielded(state: TicketState, now: Instant): Partial<TicketState> {
+  const change = abandoned(state, now)
+  return state.epoch > state.knownEpoch ? { ...change, givenUp: state.givenUp } : change
+}
+
+/** The site's claim or its hold on the ticket ends, and this member's next claim has a higher epoch. */
 function abandoned(state: TicketState, now: Instant): Partial<TicketState> {
   return {
     ...givenAway(now),

@@ -144,3 +144,10 @@ describe("the limits that the manual states", () => {
     },
   )
 })
+
+test("[M1] a site takes over after its former coordinator has claimed the ticket in vain", () => {
+  const { story, after, violations } = runBurst("2x2", newCluster, 3166214)
+  expect(story.join()).toMatch(/WAN is cut.*witness is away.*north is off/)
+  expect(after).toBeLessThan(10)
+  expect(violations).toEqual([])
+})

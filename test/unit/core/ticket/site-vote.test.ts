@@ -11,7 +11,12 @@ import {
   voteRecovered,
 } from "../../../../node-agent/core/ticket/site-vote.ts"
 import { answerVoteRequest } from "../../../../node-agent/core/ticket/vote-requests.ts"
-import { voteDuration } from "../../../../node-agent/core/ticket/votes.ts"
+import {
+  holdsTicket,
+  learnVote,
+  voteDuration,
+  witnessVoter,
+} from "../../../../node-agent/core/ticket/votes.ts"
 import { epoch, millis, nodeId, siteId } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"
 import {
@@ -56,6 +61,27 @@ function bound(site: string, number = 1, of = 1): TestNode {
 }
 
 const to = (node: TestNode, now: number) => boundTo(ticketOf(node), at(now))?.site
+
+describe("a vote for another site", () => {
+  /** The site votes for south at `voted` while the node is at `claimed`. Then votes at `claimed` arrive. */
+  function countsVotesAgain(claimed: number, voted: number): boolean {
+    const node = nodeInView(config, [1, 2])
+    node.tickets = new Map([[main, { ...ticketOf(node), epoch: epoch(claimed) }]])
+    afterVote(stepAt(node, 1000), from(2), pledge("south", 1, voted))
+    expect(ticketOf(node).epoch).toBe(0)
+    for (const voter of [witnessVoter, "north"])
+      learnVote(node, main, voter, { epoch: epoch(claimed), until: at(20_000), own: false })
+    return holdsTicket(node, ticketOf(node), at(10_000))
+  }
+
+  test("[M1] leaves the epoch of an unfinished claim to the next coordinator", () => {
+    expect(countsVotesAgain(2, 1)).toBe(true)
+  })
+
+  test.each([1, 2])("[M1] at epoch 2 makes the votes at epoch %i void", (claimed) => {
+    expect(countsVotesAgain(claimed, 2)).toBe(false)
+  })
+})
 
 describe("bound", () => {
   test("[M4] until TTL' after the latest delivery", () => {
