@@ -9,17 +9,26 @@ export const growthMax = 26
 /** How long the measurement may wait for a quiet moment, in nanoseconds of CPU time. */
 const patience = 1_000_000_000
 
+type Reader = (text: string) => unknown
+
 /**
- * How many times longer `read` takes for an input of `length` than for an eighth of it, in CPU time of this
- * thread. Garbage collection, page faults and a busy sibling core only add to that time, often for many calls
- * in a row. So the two lengths take turns, and the best run of each counts.
+ * How many times longer `read` takes for an input of `length` than for an eighth of it. A linear cost can jump
+ * once between these lengths, when the data outgrows a cache of the processor. A quadratic cost keeps growing,
+ * so a high result is checked with an input that is eight times as long again.
  */
-export function growthOf(
-  input: (length: number) => string,
-  length: number,
-  read: (text: string) => unknown,
-): number {
-  const [small, large] = [input(length / factor), input(length)]
+export function growthOf(input: (length: number) => string, length: number, read: Reader): number {
+  const growth = growthBetween(input(length / factor), input(length), read)
+  if (growth < growthMax) return growth
+  const further = growthBetween(input(length), input(length * factor), read)
+  // A reader that refuses the longest input without reading it has shown nothing.
+  return further < factor / 2 ? growth : further
+}
+
+/**
+ * Compares the CPU time of this thread. Garbage collection, page faults and a busy sibling core only add to that
+ * time, often for many calls in a row. So the two inputs take turns, and the best run of each counts.
+ */
+function growthBetween(small: string, large: string, read: Reader): number {
   read(small)
   const [readLarge, readSmall] = [() => read(large), () => read(small)]
   const from = threadTime()

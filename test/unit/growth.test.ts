@@ -214,9 +214,20 @@ describe("the measurement", () => {
     for (let pass = 0; pass < count; pass += 1) Buffer.from(text).reverse()
   }
 
+  const quadratic = (text: string) => passes(text, text.length / 1000)
+
   it("finds a quadratic cost", () => {
-    const quadratic = (text: string) => passes(text, text.length / 100)
     expect(growthOf(repeated("a"), 64_000, quadratic)).toBeGreaterThan(growthMax)
+  })
+
+  it("finds a quadratic cost of a reader that refuses longer texts", () => {
+    const limited = (text: string) => text.length <= 100_000 && quadratic(text)
+    expect(growthOf(repeated("a"), 64_000, limited)).toBeGreaterThan(growthMax)
+  })
+
+  it("accepts a linear cost that jumps once", () => {
+    const linear = (text: string) => passes(text, text.length < 30_000 ? 2 : 20)
+    expect(growthOf(repeated("a"), 64_000, linear)).toBeLessThan(growthMax)
   })
 
   it("outlasts a disturbance of ten calls in a row", () => {
