@@ -5,6 +5,7 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { Plain } from "../../support/config-builder.ts"
 import { configOf, type LayoutName } from "../../support/layouts.ts"
+import { ignoredTicket } from "../faults/ignored-tickets.ts"
 import { World } from "../world/world.ts"
 
 /** Long enough for everything that a cold start leaves behind to expire. */
@@ -137,6 +138,7 @@ export interface Burst {
   readonly posts: number
   /** The service waited for a node that the witness refused as a possible copy. */
   readonly isCopyWait: boolean
+  /** Broken invariants, and anything that is still wrong when the burst is over. */
   readonly violations: readonly string[]
   readonly story: readonly string[]
 }
@@ -242,6 +244,7 @@ export function runBurst(layout: LayoutName, file: Plain, seed: number): Burst {
   const [after, total] = [(off - offBefore) / 1000, off / 1000]
   const posts = cluster.posts - postsBefore
   const isCopyWait = after > 5 && Math.abs(cluster.refusedAt - last - 1000 * after) < 5_000
-  const { violations } = world
+  const stuck = cluster.owner === undefined ? "the service has not returned" : ignoredTicket(world)
+  const violations = [...world.violations, ...(stuck === undefined ? [] : [stuck])]
   return { seed, after, total, needless, posts, isCopyWait, violations, story }
 }

@@ -18,6 +18,7 @@ import { type DiskFaultKind, upsetCopies } from "./disks.ts"
 import { documentOf, readDocument, type Tables } from "./documents.ts"
 import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
+import { ignoredTicket } from "./ignored-tickets.ts"
 import { deceivedIn, liarIn, liesWithHonestVotes } from "./liar.ts"
 import {
   createIfChosenIsEmpty,
@@ -334,8 +335,9 @@ function recover(
     recovered = isRecovered()
   }
   const what = missing().length > 0 ? `${missing().join(", ")} not active` : "no write is acknowledged"
-  const stuck = recovered ? undefined : `${what}: ${overviewOf(world)}`
-  return { stuck, recovery: world.now - from }
+  const recovery = world.now - from
+  const problem = recovered ? ignoredTicket(world) : what
+  return { stuck: problem && `${problem}: ${overviewOf(world)}`, recovery }
 }
 
 /** A live change may have taken the companion's node from a dependent, which never moves its companion. */

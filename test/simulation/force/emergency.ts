@@ -10,6 +10,7 @@ import { type NodeId, nodeId } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { configOf } from "../../support/layouts.ts"
 import { drawAges } from "../age/ages.ts"
+import { ignoredTicket } from "../faults/ignored-tickets.ts"
 import { acceptLoss, ledger, started } from "../replicas/setup.ts"
 import { World } from "../world/world.ts"
 
@@ -221,6 +222,8 @@ export class EmergencyRun {
     const running = this.#activationOn(all)
     this.#expect((this.#lasting ?? running) === running, `${this.#lasting} was stopped for ${running}`)
     world.run(10_000)
+    const ignored = ignoredTicket(world)
+    this.#expect(ignored === undefined, `${ignored}`)
     if (database) {
       const { data, setAside } = world.replicas.instance(anchor, ledger)
       this.#expect(

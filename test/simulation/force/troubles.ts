@@ -20,6 +20,7 @@ import {
 } from "../../support/config-builder.ts"
 import { ipService, selfLease } from "../../support/layouts.ts"
 import { readDocument } from "../faults/documents.ts"
+import { ignoredTicket } from "../faults/ignored-tickets.ts"
 import { ledger, started, withDatabases } from "../replicas/setup.ts"
 import { World } from "../world/world.ts"
 import { answerStrangers } from "./strangers.ts"
@@ -211,7 +212,7 @@ class TroubledRun extends ForcedCluster {
     if (!this.#recover()) return "the service does not run although everything is back"
     this.run(10)
     const forced = this.live.filter((id) => this.status(id).forced !== undefined)
-    return forced.length > 0 ? `the force has not ended on ${forced}` : undefined
+    return forced.length > 0 ? `the force has not ended on ${forced}` : ignoredTicket(this.world)
   }
 
   get #down(): readonly number[] {
