@@ -7,6 +7,7 @@
  * quorum, because until then the site may be running on nodes that this one cannot hear.
  */
 import { after, elapsed, type Millis, millis, type NodeId } from "../../../protocol/units.ts"
+import { listensUntil } from "../configuration/added-node.ts"
 import type { View } from "../quorum/state.ts"
 import type { ServiceState, ServiceStep } from "../service/state.ts"
 import { type LastRun, noteSiteStart, type SiteStart } from "../step/blackout-state.ts"
@@ -63,6 +64,8 @@ export function checkBlackout(step: ServiceStep): void {
   const { node, now } = step
   const { siteStart, view, config, self } = node
   if (siteStart === undefined || !view?.wasQuorate || node.membership.kind !== "operational") return
+  // A site's only node may have been restored, and may yet hear nodes that have kept running (SPEC LC32.3).
+  if (now < listensUntil(node)) return
   const { last, until = after(now, handoverTime) } = siteStart
   if (until <= now) return noteSiteStart(node, undefined)
   const absent = config.nodes.filter(({ id, site }) => site === self.site && !view.members.includes(id))
