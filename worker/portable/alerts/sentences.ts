@@ -57,7 +57,7 @@ const closures: Readonly<Record<Exclude<Closure, "rerouted">, string>> = {
   removed: "closed after a removal from the configuration",
   idle: "closed, but the service is not known to run",
   expired: "closed because it was not reported again",
-  returned: "closed because it had recovered or moved; it is back, and pages again if it lasts",
+  returned: "closed, but the problem has returned and will page again if it lasts",
 }
 
 /** The advice for these still applies afterwards. Other advice, such as to power a node off, does harm. */
