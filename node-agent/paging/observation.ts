@@ -7,7 +7,7 @@ import { nodeId, wallTime } from "../../protocol/units.ts"
 import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
 import { newEvent } from "../../worker/portable/alerts/new-event.ts"
 import { ofNode, placed } from "../../worker/portable/alerts/places.ts"
-import { isKeyRefused } from "../core/quorum/witness-trouble.ts"
+import { isMachineRefused } from "../core/quorum/witness-trouble.ts"
 import { mayLackPreferred } from "../core/step/obstacle.ts"
 import type { NodeStatus } from "../status/report/status.ts"
 import { whereaboutsIn } from "../status/verdict/whereabouts.ts"
@@ -30,7 +30,7 @@ export function observationOf(
     witness: witnessOf(status),
     isWitnessUntried: status.witness.state === "unknown",
     ring: { self: self.name, members: status.ring?.members ?? [self.name] },
-    isKeyRefused: isKeyRefused(status.witness.reason ?? ""),
+    isMachineRefused: isMachineRefused(status.witness.reason ?? ""),
     hasVoice: rights.voice.held,
     leavesWitnessToPeer: leavesWitnessToPeer(status),
     recoveries: recoveriesIn(status).map((event) => placed(event, places, site)),

@@ -106,8 +106,8 @@ export interface Observation {
   readonly unstored?: readonly PlacedEvent[]
   readonly listed?: DirectListing
   readonly ring?: { readonly self: string; readonly members: readonly string[] }
-  /** The witness does not know this node's key. */
-  readonly isKeyRefused?: boolean
+  /** The witness takes this machine for a removed node, a restored one, or a copy. */
+  readonly isMachineRefused?: boolean
   /** Another member pages that the witness is unreachable. */
   readonly leavesWitnessToPeer?: boolean
 }

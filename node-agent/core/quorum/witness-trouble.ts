@@ -75,9 +75,11 @@ export function partsOf(witnessReason: string): { readonly code: string; readonl
   return { code, argument: rest.join(":") }
 }
 
-export function isKeyRefused(witnessReason: string): boolean {
+/** Whether the witness takes this machine for a removed node, a restored one, or a copy. */
+export function isMachineRefused(witnessReason: string): boolean {
   const { code, argument } = partsOf(witnessReason)
-  return code === "refused" && keyRefusals.includes(argument)
+  if (code === "node-runs-elsewhere") return true
+  return code === "refused" && (keyRefusals.includes(argument) || argument === "counter-not-rising")
 }
 
 export function isConfigurationRefused(witnessReason: string): boolean {

@@ -31,7 +31,7 @@ export interface Membership {
   readonly members: readonly string[]
   /** By the name of each of its receivers: the digest of the destination. */
   readonly destinations: ReadonlyMap<string, string>
-  readonly isKeyRefused?: boolean | undefined
+  readonly isMachineRefused?: boolean | undefined
   readonly now: WallTime
 }
 
@@ -55,13 +55,13 @@ export function shareQueue(before: Pager, membership: Membership): Pager {
 }
 
 function shareFirst(pager: Pager, queued: QueuedNotification, membership: Membership): Pager {
-  const { self, destinations, isKeyRefused } = membership
+  const { self, destinations, isMachineRefused } = membership
   const { notification } = queued
   const destination = destinations.get(notification.receiver)
   if (destination === undefined) return pager
   const pages = pager.pages.filter((page) => page.destination === destination)
   const own = pages.find(({ id }) => id === notification.page?.id)
-  const cutKey = cutKeyOf(notification, own?.sender ?? self, isKeyRefused)
+  const cutKey = cutKeyOf(notification, own?.sender ?? self, isMachineRefused)
   const found = compareWithPages(notification, pages)
   const told =
     found.kind === "told" ? found.page : pages.find(({ key, stage }) => key === cutKey && stage === "open")
@@ -112,13 +112,13 @@ function shareLater(pager: Pager, queued: QueuedNotification, { self, members, n
 export function cutKeyOf(
   { cluster, incidents, escalation }: Notification,
   sender: string,
-  isKeyRefused = false,
+  isMachineRefused = false,
 ): string | undefined {
   const site = incidents.find(({ node }) => node === sender)?.site
   const isCut = escalation === 0 && incidents.every(({ kind }) => knownKind(kind) === "witness-unreachable")
   if (!isCut || site === undefined) return undefined
-  // Refused nodes may have been removed. Their page must not absorb or resolve the real site's `site-silent`.
-  return keyOfCut(cluster, isKeyRefused ? `${site} refused` : site)
+  // A refused machine may not be part of the site. Its page must not absorb or resolve `site-silent`.
+  return keyOfCut(cluster, isMachineRefused ? `${site} refused` : site)
 }
 
 /** Takes what another page has told out of the group, so that its resolution does not wait for that. */

@@ -17,12 +17,12 @@ export function destinationsOf(cluster: string, receivers: readonly Receiver[]):
 /** Call between `observe` and `takeDue`. */
 export function share(
   pager: Pager,
-  { ring, listed, isKeyRefused }: Observation,
+  { ring, listed, isMachineRefused }: Observation,
   destinations: Destinations,
   now: WallTime,
 ): Pager {
   if (ring === undefined) return pager
-  const membership = { ...ring, destinations, isKeyRefused, now }
+  const membership = { ...ring, destinations, isMachineRefused, now }
   // The second pass compares what has just been relayed with the delivered pages.
   return shareQueue(standIn(shareQueue(pager, membership), membership, listed), membership)
 }

@@ -79,3 +79,37 @@ test("[LC32] the loss of the real cluster is paged although the outdated node ke
   cluster.run(180)
   expect(triggers(cluster)).toMatch(/voice-lost|site-silent/)
 })
+
+test("[A26] it reports no blackout if it hears the others only after it has formed its ring", () => {
+  const cluster = reverted(true)
+  const { world } = cluster
+  world.host(1).lastRun = { ring: 4, hasCrashed: true }
+  for (const id of [2, 3]) world.cut(1, id)
+  world.start(1)
+  cluster.run(2)
+  expect(world.core(1).view?.wasQuorate).toBe(true)
+  world.heal()
+  cluster.run(150)
+  expectOutdatedPage(cluster)
+  expect(triggers(cluster)).not.toContain("site-restarted")
+})
+
+test.each([
+  ["unreachable", true],
+  ["refused:unknown-key", false],
+  ["refused:counter-not-rising", false],
+  ["node-runs-elsewhere", false],
+])("[A32] if posts fail with %s, the page has the key of `site-silent`: %s", (reason, isShared) => {
+  const cluster = new WitnessedWorld(accepted(parse(calmCluster(1, 1))), { seed: 1, pagesDirectly: true })
+  const { world, receiver } = cluster
+  world.start()
+  cluster.run(30)
+  world.uplink.refusal = reason
+  cluster.run(400)
+  const [ofNode, ofWitness] = ["witness-unreachable", "site-silent"].map((kind) => {
+    const page = receiver.received.find(({ incidents }) => incidents[0]?.kind === kind)
+    expect(page, kind).toBeDefined()
+    return page?.dedupKey
+  })
+  expect(ofNode === ofWitness).toBe(isShared)
+})

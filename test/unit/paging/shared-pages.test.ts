@@ -54,7 +54,7 @@ it("[A31] news that is grouped with a paged incident is sent alone, under anothe
 
 it.each([false, true])(
   "[A32] a refused node does not use the key of `site-silent` (refused: %s)",
-  (isKeyRefused) => {
+  (isMachineRefused) => {
     const now = wallTime(60)
     const lost = { ...down, kind: "witness-unreachable", site: "main", node: "a1" }
     const { outbox } = post(idlePager.outbox, { ...sample, incidents: [lost] }, now)
@@ -62,11 +62,11 @@ it.each([false, true])(
       self: "a1",
       members: ["a1"],
       destinations: new Map([["ops", "ops"]]),
-      isKeyRefused,
+      isMachineRefused,
       now,
     }
     const { pages } = shareQueue({ ...idlePager, outbox }, membership)
-    expect(pages.map(({ key }) => key === keyOfCut("shop", "main"))).toEqual([!isKeyRefused])
+    expect(pages.map(({ key }) => key === keyOfCut("shop", "main"))).toEqual([!isMachineRefused])
   },
 )
 
