@@ -321,13 +321,22 @@ interface Decided {
   readonly now: WallTime
 }
 
+/**
+ * A machine that was restored from a backup may have a majority in its old configuration. If it hears no
+ * peer, only the newer document in a reply keeps it from acting beside the cluster (SPEC W5.5).
+ */
+function mayBeRestored({ version, document }: WitnessConfiguration, summary: Summary): boolean {
+  return summary.alone === true && summary.configuration.version < version && Boolean(document)
+}
+
 function outcomeOf(
   configuration: WitnessConfiguration,
   record: WitnessRecord,
   { arbitration, summary, index, now }: Decided,
 ): Outcome {
-  if (arbitration.inadmissible[index] === "counter-not-rising")
-    return { kind: "refused", reason: "counter-not-rising" }
+  const refusal = arbitration.inadmissible[index]
+  const isOld = refusal === "counter-not-rising"
+  if (isOld && !mayBeRestored(configuration, summary)) return { kind: "refused", reason: refusal }
   const watch = record.copies ?? noCopies
   const copies = copiedNodes(watch)
   const reply: Reply = {
@@ -346,7 +355,7 @@ function outcomeOf(
     ...(record.marks && { marks: record.marks.envelopes }),
     ...(record.orders && { orders: record.orders.envelopes }),
     ...(copies.length === 0 ? {} : { copies }),
-    ...(arbitration.inadmissible[index] === "node-runs-elsewhere" ? { barred: true } : {}),
+    ...(isOld || refusal === "node-runs-elsewhere" ? { barred: true } : {}),
     ...(record.restore?.hold && { restored: record.restore.id, quiet: heldKeepalive }),
   }
   return { kind: "reply", reply }

@@ -64,15 +64,20 @@ export function onRegistered(step: ChangeStep, registered: RegisteredConfigurati
   takeUpRegistered(step, registered)
 }
 
-/**
- * The node has lost its record, and trusts no witness. An outdated file may give it a majority that it no
- * longer has, so it still adopts a newer document, which only a node can have sealed (SPEC LC7.5).
- */
+/** The node has lost its record, and trusts no witness (SPEC LC7.5, LC7.7). */
 export function onRegisteredWithoutPin(step: ChangeStep, registered: RegisteredConfiguration): void {
+  step.node.configuration = { ...step.node.configuration, unpinnedVersion: registered.version }
+  takeUpUntrusted(step, registered)
+}
+
+/**
+ * The node trusts no witness yet. An outdated file may give it a majority that it no longer has, so it still
+ * adopts a newer document, which only a node can have sealed (SPEC LC7.5).
+ */
+export function takeUpUntrusted(step: ChangeStep, registered: RegisteredConfiguration | undefined): void {
   const { node } = step
-  node.configuration = { ...node.configuration, unpinnedVersion: registered.version }
   const hasMajority = node.view?.standing.kind === "majority-alone" || addedNodeOf(node) !== undefined
-  if (hasMajority && registered.document !== undefined) takeUpRegistered(step, registered)
+  if (hasMajority && registered?.document !== undefined) takeUpRegistered(step, registered)
 }
 
 function takeUpRegistered(step: ChangeStep, registered: RegisteredConfiguration): void {

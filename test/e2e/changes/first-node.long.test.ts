@@ -115,6 +115,38 @@ it("[LC33] a removed machine with its first backup starts no service, until its 
   await until("a1", "the service", isRunning)
 })
 
+it("[W5] a first backup that hears only the witness starts no service, although its numbers are too low", {
+  timeout: 300_000,
+}, async () => {
+  for (const name of ["a1", "a2"] as const) await reinstall(name)
+  await beginWithWitness("depot")
+  await until("a1", "a trusted witness", ({ witness }) => witness.state === "ok")
+  const backup = joinPath(workplace.directory, "early.tar")
+  await machines.must("a1", `tar -C / -cf ${backup} etc/quorumbeat var/lib/quorumbeat`)
+  await join("a2")
+  await healthyWith(2)
+  // An agent that starts without its record takes a far higher incarnation.
+  const files = joinPath(workplace.directory, "files.tar")
+  await machines.must("a1", `tar -C / -cf ${files} --exclude=state.json etc/quorumbeat var/lib/quorumbeat`)
+  await reinstall("a1")
+  await machines.must("a1", `tar -C / -xf ${files}`)
+  await machines.must("a1", startAgent)
+  await healthyWith(2)
+  await reinstall("a1")
+  await until("a2", "a failover", (status) => isRunning(status) && status.ring?.members.length === 1)
+  await machines.must("a1", `tar -C / -xf ${backup}`)
+  const drop = `add rule ip cut in ip saddr ${addresses.a2} drop`
+  await machines.must(
+    "a1",
+    `nft 'add table ip cut; add chain ip cut in { type filter hook input priority 0; }; ${drop}'`,
+  )
+  await machines.must("a1", startAgent)
+  await until("a1", "the refusal", ({ witness }) => witness.reason === "refused:counter-not-rising")
+  await until("a1", "the newer file", ({ peers }) => peers.length === 1)
+  expect(await machines.must("a1", "cat agent.log")).not.toMatch(/service-assigned|site-restarted/)
+  await until("a2", "the service", isRunning)
+})
+
 const receiver = `[[receiver]]
 name = "ops"
 kind = "webhook"

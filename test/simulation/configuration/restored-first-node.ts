@@ -117,6 +117,15 @@ function getsNetworkLate(world: World): string | undefined {
   return `${world.active(ledger)}` === owner ? undefined : `the service runs on ${world.active(ledger)}`
 }
 
+/** The backup is from before the first contact with the witness, and only the witness is in reach. */
+function bootsWithoutPin(world: World): string | undefined {
+  const host = world.host(1)
+  host.disk &&= { ...host.disk, witness: undefined }
+  world.heal()
+  world.cut(1, 2)
+  return boots(world)
+}
+
 /** n1 runs the service while it hears nobody. It must not use the rest of its lease once it knows better. */
 function stopsAtHello(world: World): string | undefined {
   world.tolerate(() => true)
@@ -211,6 +220,7 @@ export const restoreSchedules = {
     play: () => getsNetworkLate(reverted({ ...usual, grownBy: "files" })),
   },
   "first-node-reverted-running": { layout, play: () => stopsAtHello(reverted(usual)) },
+  "first-node-reverted-unpinned": { layout, play: () => bootsWithoutPin(reverted(usual)) },
   "first-pair-reverted": { layout, play: () => pairReturns(1, 10_000) },
   "first-pair-reverted-running": { layout, play: ownerStopsWithRing },
   "first-node-removed": { layout, play: () => bootsAfterRemoval(reverted(usual)) },
@@ -284,6 +294,12 @@ export const restoreMutations: readonly Mutation[] = [
     "[LC32] an owner stops its services at once when another member yields",
     ["recovery/install.ts", "reports.get(id)?.hearsStranger === true", "false"],
     "first-pair-reverted-running",
+  ),
+  without(
+    "first-contact-document-ignored",
+    "[LC7] a node that has not pinned the witness yet adopts its newer document",
+    ["witness.ts", "else if (before === undefined)", "else if (false)"],
+    "first-node-reverted-unpinned",
   ),
   without(
     "removed-first-node-acts",

@@ -132,3 +132,24 @@ test("[CP4] the incident lasts while the witness knows of the copy, although a n
   expect(told).toEqual(["trigger: node-copied node n2"])
   expect(receiver.received.map(describePage)).toEqual([...told, "resolve: node-copied node n2"])
 })
+
+test.each([
+  { ahead: 1, document: "sealed", alone: true, isAnswered: true },
+  { ahead: 0, document: "sealed", alone: true, isAnswered: false },
+  { ahead: 1, document: undefined, alone: true, isAnswered: false },
+  { ahead: 1, document: "sealed", alone: undefined, isAnswered: false },
+] as const)("[W5] an old post is answered only to give a lone start a newer file: %o", (row) => {
+  const { ahead, document, alone, isAnswered } = row
+  const parsed = parseConfiguration(JSON.stringify({ ...registrationOf(config), preferred_nodes: [] }))
+  if (parsed.kind === "error") throw new Error(parsed.error.detail)
+  const stored = { ...parsed.value, version: config.version + ahead, document }
+  const { record } = receive(stored, newRecord("w", wallTime(0)), [summaryOf(survivor, 9)], wallTime(0))
+  const restored = summaryOf({ node: 2, start: 4, members: { 2: 3 }, ...(alone && { alone }) }, 1)
+  const receipt = receive(stored, record, [restored], wallTime(1_000))
+  expect(receipt.record.lastDocuments).toEqual(record.lastDocuments)
+  expect(receipt.outcomes).toMatchObject([
+    isAnswered
+      ? { kind: "reply", reply: { barred: true, configuration: { document } } }
+      : { kind: "refused", reason: "counter-not-rising" },
+  ])
+})
