@@ -20,6 +20,7 @@ import {
   type NodeId,
   ringKey,
   type SiteId,
+  sameRing,
   type WallTime,
 } from "../../../protocol/units.ts"
 import type { LeaseHolder } from "../../../protocol/witness/lease.ts"
@@ -261,6 +262,11 @@ function isReporter(
   const isOutvoted =
     votedFor?.kind === "view" && votedFor.members.every((member) => nodes[member]?.state === "alive")
   if (isOtherHalf && isOutvoted && isSpeakerRecent) return false
+  // The two halves count their rings separately, so the one that has just won the vote may be behind.
+  if (isOtherHalf && hasQuorum && votedFor?.kind === "view" && sameRing(votedFor.ring, view.ring)) return true
+  // A restored machine may have quorum in its old configuration.
+  const isOutdated = summary.configuration.version < configuration.version
+  if (isOtherHalf && isOutdated && known.speakerHasQuorum === true && isSpeakerRecent) return false
   if (isOtherHalf && known.speakerHasQuorum === !hasQuorum) {
     if (hasQuorum) return true
     if (isSpeakerRecent) return false

@@ -191,3 +191,20 @@ test("[A1] of a split pair, the node that the witness refuses does not report", 
   )
   expect(shown).toEqual([2, 1, 1, 1, 1, 2])
 })
+
+test("[A1] a half that wins the witness's vote reports at once, although its ring sequence is lower", () => {
+  const [dead, survivor] = [membership([2], 9, "held"), membership([1], 6, "held")]
+  const { watch } = noteSummary(emptyWatch, configuration, dead, wallTime(0))
+  const withVoteOf = ({ view }: Summary) =>
+    kinds(noteSummary(watch, configuration, survivor, wallTime(40_000), view && { kind: "view", ...view }))
+  expect(withVoteOf(dead)).toEqual([])
+  expect(withVoteOf(survivor)).toEqual(["node-up n1", "node-down n2"])
+})
+
+test("[A1] a restored node with quorum in an older configuration does not replace the members that report", () => {
+  const real = membership([2], 6, "held")
+  const restored = { ...membership([1], 700, "held"), configuration: { version: 0, checksum: "" } }
+  expect(reporters([0, real], [20, restored], [30, real], [74, restored], [76, restored])).toEqual([
+    2, 2, 2, 2, 1,
+  ])
+})
