@@ -17,7 +17,8 @@ const accept = `Start the other nodes; if they will not come back, run \`quorumb
 const acceptNew = `When the old witness is gone, run \`quorumbeat witness accept\` at each site. ${ifAbsent}`
 
 const reclaim =
-  "Make sure that no other copy of this machine runs, then run `quorumbeat witness reclaim --yes` here."
+  "If this machine was restored from a backup, follow docs/how-to/recover/node.md. Otherwise make sure that " +
+  "no other copy of it runs, then run `quorumbeat witness reclaim --yes` here."
 
 /** Why the witness's vote is missing: connection faults and invalid answers. */
 export const witness: Readonly<
