@@ -57,6 +57,7 @@ import {
   withDelivery,
   without,
 } from "./conversations.ts"
+import { longestWaitMs } from "./lasting.ts"
 import { type DirectListing, evidenceOf } from "./listing.ts"
 import { withLaterWitnessPage } from "./lost-witness.ts"
 import type { SharedPage } from "./shared/pages.ts"
@@ -121,6 +122,8 @@ export const heldGraceMs = 15_000
 export const graceMs = 40_000
 /** In ms. An event reported this long before the witness became unreachable may not have reached it. */
 export const overlapMs = 30_000
+/** In ms. A witness that is reachable all this time has paged a problem that lasts. */
+export const pagedByWitnessMs = longestWaitMs + overlapMs
 /** Twice the number of events in a status. */
 const seenMax = 300
 /** Maximum number of queued notifications. Older ones are dropped. */

@@ -15,9 +15,9 @@ import {
 } from "../../../protocol/witness/reported-problems.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
 import { followMoves, impactOf, noMoves } from "../../paging/impact.ts"
-import { keyOf, longestWaitMs, noProblems, type WatchedProblem, watchProblems } from "../../paging/lasting.ts"
+import { keyOf, noProblems, type WatchedProblem, watchProblems } from "../../paging/lasting.ts"
 import type { DirectProblems } from "../../paging/listing.ts"
-import { overlapMs } from "../../paging/pager.ts"
+import { pagedByWitnessMs } from "../../paging/pager.ts"
 import type { StatusAnswer } from "../../status/report/answer.ts"
 import type { NodeStatus } from "../../status/report/status.ts"
 import { type OpenProblem, openProblems } from "../../status/verdict/problems/open.ts"
@@ -148,7 +148,7 @@ export class ProblemReporter {
     })
     this.direct = {
       toPage: report(({ isLasting, pagedBy }) => ({ isLasting: isLasting && pagedBy === status.node.name })),
-      atWitness: report(({ since }) => ({ isLasting: now - since >= longestWaitMs + overlapMs })),
+      atWitness: report(({ since }) => ({ isLasting: now - since >= pagedByWitnessMs })),
     }
   }
 }

@@ -11,7 +11,7 @@ import { mayKeepDown } from "../../../worker/portable/alerts/problems.ts"
 import { kindsThatCover } from "../../../worker/portable/alerts/same-outage.ts"
 import { isRelayed, withPage } from "../conversations.ts"
 import { type DirectListing, evidenceOf } from "../listing.ts"
-import type { Pager } from "../pager.ts"
+import { type Pager, pagedByWitnessMs } from "../pager.ts"
 import { cutKeyOf, type Membership } from "./own-queue.ts"
 import type { SharedPage } from "./pages.ts"
 
@@ -23,6 +23,8 @@ export interface PageWatch {
   readonly wasRelayed?: boolean
   /** This node keeps trying to deliver it, even if the witness is reachable. */
   readonly wasAdopted?: boolean
+  /** This node has queued it for a problem that no event has reported, so the witness may never hear of it. */
+  readonly lacksEvent?: boolean
   /** This node's status has shown the problem, so its absence means a repair. */
   readonly wasListed?: boolean
 }
@@ -69,9 +71,10 @@ function relay(
   if (stage === "ended" && (isReopened(page, pager.pages) || now - watch.since > abandonedAfterMs))
     return [withPage(pager, { ...page, stage: "resolved" }), watch]
   if ([...pager.outbox.pending.values()].some((queued) => queued.notification.page?.id === id))
-    return [pager, watch]
+    return [pager, { ...watch, lacksEvent: watch.lacksEvent ?? (sender === self && lacksEvent(page, pager)) }]
   const [receiver] = [...destinations].find(([, destination]) => destination === page.destination) ?? []
-  if (receiver !== undefined && !watch.wasAdopted && isOrphan(page, pager, members))
+  const isUnreported = stage === "queued" && watch.lacksEvent === true && pager.mode === "reachable"
+  if (receiver !== undefined && !watch.wasAdopted && (isUnreported || isOrphan(page, pager, members)))
     return adopt([pager, watch], page, { ...membership, receiver }, listing)
   // The sender has dropped it from its queue, or the witness takes over.
   if (stage === "queued" && (sender === self || (pager.mode === "reachable" && !members.includes(sender))))
@@ -123,7 +126,13 @@ function isOrphan(page: Unfinished, { startedAt }: Pager, members: readonly stri
   return stage === "queued" && !isCut && (queued_ms < startedAt || !members.includes(sender))
 }
 
-/** Sends an orphan, unless its problems last long enough for the witness to page them (SPEC A31.5). */
+/** Whether one of the page's incidents was opened from this node's status alone (SPEC A23.2). */
+function lacksEvent({ notification }: Unfinished, { alerts }: Pager): boolean {
+  const known = [...alerts.incidents.values()]
+  return notification.incidents.some(({ id }) => known.find((each) => each.id === id)?.reported === undefined)
+}
+
+/** Sends a page whose events the witness may lack, unless it pages the problems itself (SPEC A31.5). */
 function adopt(
   [pager, watch]: Step,
   page: Unfinished,
@@ -133,7 +142,8 @@ function adopt(
   const { members, receiver, now } = membership
   const isOver = listing !== undefined && hasEnded(page, listing, members, now)
   if (pager.mode === "reachable" && !isOver) {
-    if (isPagedByWitness(page, listing, now)) return [withPage(pager, { ...page, stage: "withdrawn" }), watch]
+    if (now - pager.awayAt >= pagedByWitnessMs && isPagedByWitness(page, listing, now))
+      return [withPage(pager, { ...page, stage: "withdrawn" }), watch]
     if (now - pager.awayAt < witnessPagesWithinMs) return [pager, { ...watch, since: now }]
   }
   if (!isTurn([pager, watch], page, membership)) return [pager, watch]
@@ -142,7 +152,7 @@ function adopt(
   return [next, { ...watch, wasRelayed: true, wasAdopted: true }]
 }
 
-/** Whether a reachable witness has had the page's problems in its list for long enough to page them. */
+/** Whether the page's problems have been listed for long enough for a reachable witness to page them. */
 function isPagedByWitness(
   { notification }: Unfinished,
   listing: DirectListing | undefined,

@@ -132,9 +132,12 @@ export function runDrill(options: DrillOptions): DrillResult {
 
 /**
  * A fault comes while neither the witness nor the receiver can be reached. All agents end, and start again in
- * a drawn order, around the time of the repair. If a node had queued a page, somebody must hear of the fault.
+ * a drawn order, around the time of the repair. With `keepsAgents`, they keep running instead, and may lose
+ * their events. If a node had queued a page, somebody must hear of the fault.
  */
-export function runOfflineDrill(options: DrillOptions): DrillResult & { readonly wasQueued: boolean } {
+export function runOfflineDrill(
+  options: DrillOptions & { readonly keepsAgents?: boolean },
+): DrillResult & { readonly wasQueued: boolean } {
   const random = createRandom(Math.imul(options.seed, 0xc2b2ae35) ^ 0x3956c25b)
   const pick = picker(random)
   const cluster = healthyCluster(random, { ...options, pagesDirectly: true })
@@ -142,15 +145,23 @@ export function runOfflineDrill(options: DrillOptions): DrillResult & { readonly
   const victim = pick(all(world))
   const [name, fault] = pick(Object.entries(faultsOf(world.config)))
   const story = [describeTopology(world.config), `victim ${victim}`, name]
+  // The witness sends no warning whose events show that it is over (SPEC A6.8).
+  const isOwed = (page: Notification): boolean =>
+    isAboutFault(page) &&
+    (!options.keepsAgents || page.incidents.some(({ severity }) => severity === "critical"))
   let wasQueued = false
   const broken = whatBreaks(() => {
+    if (options.keepsAgents) {
+      cluster.eventLoss = pick([0, 0.5, 1])
+      story.push(`no restarts, event loss ${cluster.eventLoss}`)
+    }
     world.witness.up = false
     for (const id of all(world)) receiver.blocked.add(`node ${id}`)
     fault(world, victim)
     cluster.run(pick([70, 100]))
-    wasQueued = cluster.undelivered.some(isAboutFault)
-    const ids = running(world)
-    world.kill(...ids)
+    wasQueued = cluster.undelivered.some(isOwed)
+    const ids = options.keepsAgents ? [] : running(world)
+    for (const id of ids) world.kill(id)
     receiver.blocked.clear()
     world.witness.up = true
     const early = ids.filter(() => pick([true, false]))
@@ -176,13 +187,14 @@ function isAboutFault({ incidents }: Notification): boolean {
   return incidents.some(({ kind }) => kind !== "witness-unreachable" && kind !== "site-silent")
 }
 
-/** Every eighth seed also gets the offline drill. */
-const offlineEvery = 8
+/** Every fourth seed also gets the offline drill, with and without restarts in turn. */
+const offlineEvery = 4
 
 /** Adds the drills to the first part of a seed. */
 export function withDrill(result: RunResult, { seed, trace }: Pick<RunOptions, "seed" | "trace">): RunResult {
   const { violations, notifications } = runDrill({ seed, trace, slowsStarts: true })
-  const offline = seed % offlineEvery === 0 ? runOfflineDrill({ seed, trace }).violations : []
+  const keepsAgents = seed % (2 * offlineEvery) !== 0
+  const offline = seed % offlineEvery === 0 ? runOfflineDrill({ seed, trace, keepsAgents }).violations : []
   return { ...result, notifications, violations: [...result.violations, ...violations, ...offline] }
 }
 

@@ -15,6 +15,7 @@ test.each([
   [1798884753, "the witness never reopened the incident of a lost uplink that restarts had ended"],
   [1798885048, "frames that had overtaken a link's first probe counted as lost, and kept the link suspect"],
   [1798949279, "a restart withdrew an undelivered page, and the outage ended before it was raised again"],
+  [1799554790, "an undelivered page without an event was left to a witness that never saw its problem"],
 ])("[A23] seed %i: %s", (seed) => {
   const { violations, notifications } = runDrill({ seed })
   expect(violations).toEqual([])
@@ -24,6 +25,14 @@ test.each([
 test.each(Array.from({ length: 12 }, (_, index) => index + 1))(
   "[A31] [A32] seed %i, which may block a sender or bring the witness back early",
   (seed) => expect(runDrill({ seed, judgesSenders: true }).violations).toEqual([]),
+)
+
+test.each([
+  [169, "a late event's problem ended just after the witness's return"],
+  [204, "the same with a service that was down"],
+  [236, "a node took the age of a problem for the time that the witness had known it"],
+])("[A24] [A31] seed %i, offline without restarts: %s", (seed) =>
+  expect(runOfflineDrill({ seed, keepsAgents: true })).toMatchObject({ wasQueued: true, violations: [] }),
 )
 
 test.each([1, 3, 5, 6])("[A31] seed %i: a page that was queued while the site was offline arrives", (seed) =>

@@ -189,6 +189,39 @@ test("[A31] a page is not lost if the witness returns while only its sender rebo
   expectOnce(cluster, "restart-blocked node n1")
 })
 
+/** The uplink is cut, so no page gets out. The fault is repaired `outlasts` seconds after the uplink. */
+function faultDuringCut(kind: string, eventLoss: number, outlasts: number): WitnessedWorld {
+  const cluster = started("trio")
+  const { world, receiver } = cluster
+  const repair = () => (kind === "node-down" ? world.start(3) : cluster.hostFaults.clear())
+  cluster.eventLoss = eventLoss
+  world.witness.up = false
+  cluster.run(80)
+  for (const id of [1, 2, 3]) receiver.blocked.add(`node ${id}`)
+  if (kind === "node-down") world.powerOff(3)
+  else cluster.hostFaults.set(1, { outdated_key: "/etc/quorumbeat/node.key" })
+  cluster.run(100)
+  if (outlasts === 0) repair()
+  cluster.run(20)
+  receiver.blocked.clear()
+  world.witness.up = true
+  cluster.run(outlasts)
+  if (outlasts > 0) repair()
+  cluster.run(60)
+  return cluster
+}
+
+test.each([
+  ["restart-blocked", 0, 0],
+  ["restart-blocked", 0, 150],
+  ["node-down", 0, 0],
+  ["node-down", 1, 0],
+  ["node-down", 1, 150],
+])(
+  "[A31] an undelivered %s is paged once after the witness's return (event loss %i, %i s)",
+  (kind, ...rest) => expectOnce(faultDuringCut(kind, ...rest), kind),
+)
+
 test("[A31] the page from before a restart is retried although the witness is reachable", () => {
   const cluster = withUndeliveredPage()
   for (const id of [1, 2, 3]) cluster.receiver.blocked.add(`node ${id}`)

@@ -62,13 +62,13 @@ function withTimeServed(incident: Incident, problem: ListedProblem): Incident {
 const noticedWithinMs = 45_000
 
 /**
- * Whether a critical problem began while the witness was away, and only a list reports it (SPEC A24.3).
+ * Whether a critical problem began while the witness was away, and still lasts (SPEC A24.3).
  * The witness's return often ends such a problem at once, and the nodes then drop their undelivered pages.
  */
 function hasLastedUnnoticed(incident: Incident, { event }: ListedProblem, all: Incidents): boolean {
-  const { severity, reported, beginnings, since } = incident
+  const { severity, beginnings, since } = incident
   const learnedAt = beginnings.at(-1) ?? since
-  if (severity !== "critical" || reported || learnedAt - event.at < noticedWithinMs) return false
+  if (severity !== "critical" || learnedAt - event.at < noticedWithinMs) return false
   return ![...all.values()].some(
     (other) =>
       other.severity === "critical" &&
