@@ -323,10 +323,11 @@ interface Decided {
 
 /**
  * A machine that was restored from a backup may have a majority in its old configuration. If it hears no
- * peer, only the newer document in a reply keeps it from acting beside the cluster (SPEC W5.5).
+ * peer, only a reply that names the newer one keeps it from acting beside the cluster (SPEC W5.5).
  */
-function mayBeRestored({ version, document }: WitnessConfiguration, summary: Summary): boolean {
-  return summary.alone === true && summary.configuration.version < version && Boolean(document)
+function mayBeRestored(configuration: WitnessConfiguration, summary: Summary): boolean {
+  const { grown, document } = configurationInReply(configuration, summary)
+  return grown === true || (summary.alone === true && document !== undefined)
 }
 
 function outcomeOf(

@@ -154,7 +154,7 @@ export const placements: Readonly<Record<PlacementWord, Explanation>> = {
     means:
       "The configuration lists only this node, but the witness knows the cluster with other nodes, which may be running the service.",
     advice:
-      "If the cluster runs on other machines, uninstall Quorumbeat here. Only if they are permanently off, apply a file without `[witness]`.",
+      "If this machine was restored from a backup, follow docs/how-to/recover/node.md. If it was removed from the cluster, uninstall Quorumbeat here. Only if all other nodes are permanently off, apply a file without `[witness]`.",
   },
   "configuration-changing": {
     means: "The service is not started, because its configuration is about to change.",

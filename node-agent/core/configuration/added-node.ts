@@ -63,8 +63,18 @@ export function listensUntil({ config, self, runningSince }: ChangeState): Insta
  * Whether this machine was restored to a time before it was removed from the cluster (SPEC LC33). The
  * remaining nodes send it no hellos, so only the witness can tell. A node that has peers learns it from them.
  */
-export function seemsReplaced({ config, witness }: ChangeState): boolean {
+function seemsReplaced({ config, witness }: ChangeState): boolean {
   return witness.isUnknownThere === true && config.witness !== undefined && config.nodes.length === 1
+}
+
+/**
+ * Whether other nodes may be running the services of a configuration that lists only this one. A restored
+ * node cannot adopt the newer file if it lacks the ring key, or if the witness has no document (SPEC LC33.4).
+ */
+export function mayHaveSuccessors(node: ChangeState): boolean {
+  const { config, witness } = node
+  const isOutgrown = witness.isOutgrown === true && config.witness !== undefined && config.nodes.length === 1
+  return isOutgrown || seemsReplaced(node)
 }
 
 /**

@@ -174,18 +174,19 @@ function openList(node: QuorumState, keys: EnvelopeKeys, { version, text }: Memo
 function openConfiguration(
   node: QuorumState,
   keys: EnvelopeKeys,
-  { version, checksum, document: stored, label, undocumented }: RegisteredConfiguration,
+  { version, checksum, document: stored, label, undocumented, grown }: RegisteredConfiguration,
 ): RegisteredConfiguration {
+  const named = { version, checksum, ...(grown && { grown }) }
   // The reply has only the label, which names the key of the stored document. If this node lacks that key,
   // `isStale` asks for the configuration to be posted again. A false label can only cause or omit such a
   // post.
   if (stored === undefined) {
     const isStale = label !== undefined && keys.every((key) => labelOf(key) !== label)
-    return { version, checksum, ...(isStale && { isStale }), ...(undocumented && { undocumented }) }
+    return { ...named, ...(isStale && { isStale }), ...(undocumented && { undocumented }) }
   }
   const envelope = parseEnvelope(stored)
   const document = envelope && open(keys, documentBinding(node, envelope.label), envelope)?.text
-  return document === undefined ? { version, checksum, isRefused: true } : { version, checksum, document }
+  return document === undefined ? { ...named, isRefused: true } : { ...named, document }
 }
 
 function openMemo(node: QuorumState, keys: EnvelopeKeys, name: LeaseName, { version, text }: Memo): Memo {

@@ -23,7 +23,7 @@ export interface PageWatch {
   readonly wasRelayed?: boolean
   /** This node keeps trying to deliver it, even if the witness is reachable. */
   readonly wasAdopted?: boolean
-  /** This node has queued it for a problem that no event has reported, so the witness may never hear of it. */
+  /** This node has queued it for a problem without an event, so the witness may never hear of it. */
   readonly lacksEvent?: boolean
   /** This node's status has shown the problem, so its absence means a repair. */
   readonly wasListed?: boolean

@@ -305,7 +305,7 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): Advice | u
   if (reason_code === "configuration-outdated")
     return "Other nodes may be running it. Copy cluster.toml from one of them, and restart the agent."
   if (reason_code === "unknown-to-witness")
-    return "Other machines may be running it. If so, uninstall Quorumbeat here. Only if they are permanently off, apply a file without [witness]."
+    return "Other machines may be running it. After a restore, follow docs/how-to/recover/node.md. If this node was removed, uninstall Quorumbeat here. Only if the others are permanently off, apply a file without [witness]."
   if (reason_code === "conflicting-data")
     return "Choose the node whose data to keep. On each other one, stop the agent and the server, move the data directory's contents elsewhere, and start the agent."
   if (service.excluded?.length && service.excluded.every(({ code }) => code === "behind"))

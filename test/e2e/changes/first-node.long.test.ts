@@ -82,6 +82,12 @@ async function reinstall(name: MachineName): Promise<void> {
   await machines.must(name, installation)
 }
 
+async function removeWitness(): Promise<void> {
+  const edit = "/^\\[witness\\]/,/^$/d; s/^version = .*/version = 2/"
+  await machines.must("a1", `sed '${edit}' /etc/quorumbeat/cluster.toml >next.toml`)
+  await machines.must("a1", "quorumbeat config apply next.toml --yes")
+}
+
 it("[V12] a third machine joins while the second one has no vote yet", async () => {
   await begin("--cluster office")
   await join("a2")
@@ -109,22 +115,20 @@ it("[LC33] a removed machine with its first backup starts no service, until its 
   )
   expect((await machines.on("a1", "quorumbeat status")).output).toContain("apply a file without [witness]")
   await machines.cutPower("a2")
-  const edit = "/^\\[witness\\]/,/^$/d; s/^version = .*/version = 2/"
-  await machines.must("a1", `sed '${edit}' /etc/quorumbeat/cluster.toml >next.toml`)
-  await machines.must("a1", "quorumbeat config apply next.toml --yes")
+  await removeWitness()
   await until("a1", "the service", isRunning)
 })
 
-it("[W5] a first backup that hears only the witness starts no service, although its numbers are too low", {
-  timeout: 300_000,
-}, async () => {
+/** a2 runs the service. a1 has its backup from before a2 joined, and the witness has seen higher numbers from it. */
+async function restoreFirstBackup(cluster: string, { rotatesKey = false } = {}): Promise<void> {
   for (const name of ["a1", "a2"] as const) await reinstall(name)
-  await beginWithWitness("depot")
+  await beginWithWitness(cluster)
   await until("a1", "a trusted witness", ({ witness }) => witness.state === "ok")
   const backup = joinPath(workplace.directory, "early.tar")
   await machines.must("a1", `tar -C / -cf ${backup} etc/quorumbeat var/lib/quorumbeat`)
   await join("a2")
   await healthyWith(2)
+  if (rotatesKey) await machines.must("a1", "quorumbeat key rotate")
   // An agent that starts without its record takes a far higher incarnation.
   const files = joinPath(workplace.directory, "files.tar")
   await machines.must("a1", `tar -C / -cf ${files} --exclude=state.json etc/quorumbeat var/lib/quorumbeat`)
@@ -135,6 +139,12 @@ it("[W5] a first backup that hears only the witness starts no service, although 
   await reinstall("a1")
   await until("a2", "a failover", (status) => isRunning(status) && status.ring?.members.length === 1)
   await machines.must("a1", `tar -C / -xf ${backup}`)
+}
+
+it("[W5] a first backup that hears only the witness starts no service, although its numbers are too low", {
+  timeout: 300_000,
+}, async () => {
+  await restoreFirstBackup("depot")
   const drop = `add rule ip cut in ip saddr ${addresses.a2} drop`
   await machines.must(
     "a1",
@@ -145,6 +155,22 @@ it("[W5] a first backup that hears only the witness starts no service, although 
   await until("a1", "the newer file", ({ peers }) => peers.length === 1)
   expect(await machines.must("a1", "cat agent.log")).not.toMatch(/service-assigned|site-restarted/)
   await until("a2", "the service", isRunning)
+})
+
+it("[LC33] a first backup with an old ring key starts no service, until its witness is removed", {
+  timeout: 300_000,
+}, async () => {
+  await restoreFirstBackup("yard", { rotatesKey: true })
+  await machines.must("a1", startAgent)
+  await until(
+    "a1",
+    "quorum, and a service that is held back",
+    ({ rights, services }) => rights.voice.held && services[0]?.reason_code === "unknown-to-witness",
+  )
+  expect((await machines.on("a1", "quorumbeat status")).output).toContain("After a restore")
+  await machines.cutPower("a2")
+  await removeWitness()
+  await until("a1", "the service", isRunning)
 })
 
 const receiver = `[[receiver]]

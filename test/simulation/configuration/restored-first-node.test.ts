@@ -8,6 +8,7 @@ import { ledger } from "../replicas/setup.ts"
 import { answerAt } from "../world/status.ts"
 import {
   bootsAfterRemoval,
+  bootsWithOldKey,
   faultOfReturn,
   pairActsUntilHello,
   pairReturns,
@@ -131,6 +132,16 @@ test.each(["old", "lost"] as const)(
     expect(world.runUntil(() => runsOnFirst(world), 60_000)).toBe(true)
   },
 )
+
+test("[LC33] a node that cannot read the newer file starts nothing until it gives the witness up", () => {
+  const world = reverted(usual)
+  expect(bootsWithOldKey(world)).toBeUndefined()
+  expect(reasonsOf(judge(answerAt(world, 1))).join()).toContain("restored from a backup")
+  world.powerOff(2)
+  world.tolerate((rule) => rule !== "I1")
+  expect(change(world, 1, cluster(1, 2, {}))).toContain("version 2 is active")
+  expect(world.runUntil(() => runsOnFirst(world), 60_000)).toBe(true)
+})
 
 test("[LC33] a reply ends the hold, and a later refusal does not begin another", () => {
   const world = changeableWorld(cluster(1, 1), 1)

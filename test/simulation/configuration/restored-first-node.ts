@@ -126,6 +126,25 @@ function bootsWithoutPin(world: World): string | undefined {
   return boots(world)
 }
 
+/** n1 hears only the witness, and lacks the ring key with which the newer document is sealed. */
+export function bootsWithOldKey(world: World): string | undefined {
+  const { witness: object } = world
+  const receive = object.receive.bind(object)
+  object.receive = (summary, answer, random) => {
+    const unreadable: typeof answer = (reply) => {
+      const { configuration } = reply
+      const isSealed = summary.node === 1 && configuration?.document !== undefined
+      answer(isSealed ? { ...reply, configuration: { ...configuration, document: "qb1.unreadable" } } : reply)
+    }
+    receive(summary, unreadable, random)
+  }
+  // n1 keeps the quorum of its own file, so that an operator can remove the witness from it.
+  world.tolerate((rule) => rule === "I2")
+  world.heal()
+  world.cut(1, 2)
+  return boots(world)
+}
+
 /** n1 runs the service while it hears nobody. It must not use the rest of its lease once it knows better. */
 function stopsAtHello(world: World): string | undefined {
   world.tolerate(() => true)
@@ -221,6 +240,7 @@ export const restoreSchedules = {
   },
   "first-node-reverted-running": { layout, play: () => stopsAtHello(reverted(usual)) },
   "first-node-reverted-unpinned": { layout, play: () => bootsWithoutPin(reverted(usual)) },
+  "first-node-reverted-old-key": { layout, play: () => bootsWithOldKey(reverted(usual)) },
   "first-pair-reverted": { layout, play: () => pairReturns(1, 10_000) },
   "first-pair-reverted-running": { layout, play: ownerStopsWithRing },
   "first-node-removed": { layout, play: () => bootsAfterRemoval(reverted(usual)) },
@@ -300,6 +320,12 @@ export const restoreMutations: readonly Mutation[] = [
     "[LC7] a node that has not pinned the witness yet adopts its newer document",
     ["witness.ts", "else if (before === undefined)", "else if (false)"],
     "first-node-reverted-unpinned",
+  ),
+  without(
+    "outgrown-first-node-acts",
+    "[LC33] the only node of a configuration assigns no service while the witness has a newer one with more nodes",
+    [rules, "witness.isOutgrown === true", "false"],
+    "first-node-reverted-old-key",
   ),
   without(
     "removed-first-node-acts",

@@ -61,7 +61,7 @@ test("[LC32] a node that has run the service before it hears the others is paged
   const cluster = reverted(false)
   const { world } = cluster
   world.tolerate(() => true)
-  for (const id of [2, 3]) world.cut(1, id)
+  for (const id of [2, 3, "@witness"]) world.cut(1, id)
   world.start(1)
   cluster.run(15)
   expect(runsOnFirst(world)).toBe(true)

@@ -8,7 +8,7 @@ import { parseJson } from "../../../protocol/json.ts"
 import { sameRing } from "../../../protocol/units.ts"
 import { parseEnvelope } from "../../../protocol/witness/envelope.ts"
 import { quorumLease } from "../../../protocol/witness/lease.ts"
-import type { Registration, Reply, Summary } from "../../../protocol/witness/summaries.ts"
+import type { RegisteredConfiguration, Registration, Summary } from "../../../protocol/witness/summaries.ts"
 import { isOtherProposal, submissionOf } from "./admission.ts"
 import { parseConfiguration, type WitnessConfiguration } from "./configuration.ts"
 import type { LeaseEntry } from "./lease-rules.ts"
@@ -82,12 +82,15 @@ function objectOf(text: string): object | undefined {
  * active, gets the whole document, if a live change registered one.
  */
 export function configurationInReply(
-  { version, checksum, document }: Pick<WitnessConfiguration, "version" | "checksum" | "document">,
+  stored: Pick<WitnessConfiguration, "version" | "checksum" | "document" | "nodes">,
   summary: Summary,
-): Reply["configuration"] {
+): RegisteredConfiguration {
+  const { version, checksum, document, nodes } = stored
+  const hasGrown = summary.alone === true && summary.configuration.version < version && nodes.length > 1
+  const named = { version, checksum, ...(hasGrown && { grown: true as const }) }
   const isOutdated =
     summary.configuration.version < version || isOtherProposal({ version, checksum }, submissionOf(summary))
   // A file has no document (W19), and neither has a version that an operator registered.
-  if (!document) return { version, checksum, undocumented: true }
-  return isOutdated ? { version, checksum, document } : { version, checksum, label: labelOf(document) }
+  if (!document) return { ...named, undocumented: true }
+  return isOutdated ? { ...named, document } : { ...named, label: labelOf(document) }
 }

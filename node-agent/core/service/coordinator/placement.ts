@@ -8,7 +8,7 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kindIn } from "../../../../protocol/configuration/kind.ts"
 import { after, type Instant, instant, type NodeId } from "../../../../protocol/units.ts"
-import { seemsReplaced } from "../../configuration/added-node.ts"
+import { mayHaveSuccessors } from "../../configuration/added-node.ts"
 import { isBeingReplaced } from "../../configuration/change.ts"
 import { isHeld } from "../../configuration/holds.ts"
 import { isOutdated } from "../../configuration/registering.ts"
@@ -162,7 +162,7 @@ function takeover(node: ServiceState, situation: Situation): Placement {
   if (isHeld(node, service.name) || isBeingReplaced(node, service.name))
     return hold({ code: "configuration-changing" })
   if (isOutdated(node)) return { kind: "nowhere", reason: { code: "configuration-outdated" } }
-  if (seemsReplaced(node)) return { kind: "nowhere", reason: { code: "unknown-to-witness" } }
+  if (mayHaveSuccessors(node)) return { kind: "nowhere", reason: { code: "unknown-to-witness" } }
   if (isForeignTicket(node, ticket.ticket)) return hold({ code: "no-ticket" })
   if (!holdsTicket(node, ticket, now))
     return hold(

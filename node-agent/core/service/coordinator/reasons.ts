@@ -90,7 +90,8 @@ const fixedReasons = {
   unknown: "its state is unknown",
   "configuration-mismatch": "the nodes have different configurations",
   "configuration-outdated": "the node has lost its state, and its configuration is older than the witness's",
-  "unknown-to-witness": "the witness does not know this node, so it was probably removed from the cluster",
+  "unknown-to-witness":
+    "the witness knows this cluster with other nodes, so this node was probably removed, or restored from a backup",
   "configuration-changing": "its configuration is about to change",
   "configuration-spreading": "its configuration has changed, and not all sites have the new version",
   maintenance: "it is in maintenance",

@@ -292,7 +292,7 @@ export const claims: Readonly<Record<RefusalReason, Explanation>> = {
   "node-runs-elsewhere": {
     means: "This agent has not reached any peer since it started, but its site reports the node as a member.",
     advice:
-      "If this machine is a copy, shut it down; if the other nodes are off, wait up to 45 s or run " +
+      "If this machine is a copy, shut it down; if it was restored from a backup, follow docs/how-to/recover/node.md; if the other nodes are off, wait up to 45 s or run " +
       "`quorumbeat witness reclaim --yes`.",
   },
   "challenge-mismatch": {

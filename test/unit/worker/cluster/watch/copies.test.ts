@@ -136,9 +136,10 @@ test("[CP4] the incident lasts while the witness knows of the copy, although a n
 test.each([
   { ahead: 1, document: "sealed", alone: true, isAnswered: true },
   { ahead: 0, document: "sealed", alone: true, isAnswered: false },
-  { ahead: 1, document: undefined, alone: true, isAnswered: false },
+  { ahead: 1, document: undefined, alone: true, isAnswered: true },
+  { ahead: 0, document: undefined, alone: true, isAnswered: false },
   { ahead: 1, document: "sealed", alone: undefined, isAnswered: false },
-] as const)("[W5] an old post is answered only to give a lone start a newer file: %o", (row) => {
+] as const)("[W5] an old post is answered only to tell a lone start of a newer file: %o", (row) => {
   const { ahead, document, alone, isAnswered } = row
   const parsed = parseConfiguration(JSON.stringify({ ...registrationOf(config), preferred_nodes: [] }))
   if (parsed.kind === "error") throw new Error(parsed.error.detail)
@@ -149,7 +150,10 @@ test.each([
   expect(receipt.record.lastDocuments).toEqual(record.lastDocuments)
   expect(receipt.outcomes).toMatchObject([
     isAnswered
-      ? { kind: "reply", reply: { barred: true, configuration: { document } } }
+      ? {
+          kind: "reply",
+          reply: { barred: true, configuration: { grown: true, ...(document && { document }) } },
+        }
       : { kind: "refused", reason: "counter-not-rising" },
   ])
 })
