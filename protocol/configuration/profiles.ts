@@ -47,8 +47,9 @@ const betweenSites = {
 /**
  * The timings of each profile. Each profile but `fast` satisfies T1 with equality, so no figure could be
  * larger without a longer lease.
+ * The function around them keeps them out of the bundles of commands that do not use them.
  */
-export const profiles: Readonly<Record<ProfileName, Timings>> = {
+export const profiles: Readonly<Record<ProfileName, Timings>> = /* @__PURE__ */ (() => ({
   /**
    * A gated service runs elsewhere in under 500 ms, on an ordinary kernel. 200 + 2 * 10 + 3 * 50 + 30 = 400.
    */
@@ -122,7 +123,7 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
     gatherWait: millis(500),
     ...betweenSites,
   },
-}
+}))()
 
 /** What the profile `fast` requires. */
 export const fastProfile = {
