@@ -1,6 +1,6 @@
 /** A cluster and its nodes for tests of the Worker, with real keys, signatures and requests. */
 
-import { createExecutionContext, runInDurableObject } from "cloudflare:test"
+import { createExecutionContext, listDurableObjectIds, runInDurableObject } from "cloudflare:test"
 import { env } from "cloudflare:workers"
 import * as jose from "jose"
 import { expect } from "vitest"
@@ -69,16 +69,21 @@ export function sendAsOperator(path: string, init: RequestInit = {}): Promise<Re
 }
 
 const clusters: TestCluster[] = []
+const endedObjects = new Set<string>()
 
 /** The witness forgets all clusters, and their objects stop all background work. */
 export async function endClusters(): Promise<void> {
-  for (const cluster of clusters.splice(0)) {
-    await environment.CLUSTER.getByName(registryName).unregisterCluster(cluster.name)
-    // An alarm that is running right now would set the next one, and its pages would reach a later test.
-    await runInDurableObject(cluster.stub, (_instance, { storage }) => {
+  const registry = environment.CLUSTER.getByName(registryName)
+  for (const cluster of clusters.splice(0)) await registry.unregisterCluster(cluster.name)
+  // The name of a cluster does not lead to its object if that has moved, or is in a jurisdiction.
+  for (const id of await listDurableObjectIds(environment.CLUSTER)) {
+    if (id.equals(registry.id) || endedObjects.has(id.toString())) continue
+    endedObjects.add(id.toString())
+    await runInDurableObject(environment.CLUSTER.get(id), (_instance, { storage }) => {
+      // An alarm that is running right now would set the next one, and its pages would reach a later test.
       storage.setAlarm = () => Promise.resolve()
+      return storage.deleteAlarm()
     })
-    await cluster.forgetAlarm()
   }
 }
 
