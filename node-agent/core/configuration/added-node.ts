@@ -100,11 +100,11 @@ export function refusalOfRestored(
         "If this machine was restored from a backup, follow docs/how-to/recover/node.md. If the other node " +
         "no longer belongs to the cluster, stop its agent first",
     )
-  if (!seemsReplaced(node) || next.witness === undefined) return undefined
-  return refused(
-    "no-witness",
-    "the witness does not know this node, so it was probably removed from the cluster: see quorumbeat status",
-  )
+  if (!mayHaveSuccessors(node) || next.witness === undefined) return undefined
+  const cause = seemsReplaced(node)
+    ? "does not know this node, so it was probably removed from the cluster"
+    : "has a newer configuration with other nodes, so this node was probably restored from a backup"
+  return refused("no-witness", `the witness ${cause}: see quorumbeat status`)
 }
 
 /**

@@ -197,3 +197,9 @@ test("[LC34] a node that the witness does not know accepts no change that keeps 
   expect(bootsAfterRemoval(world)).toBeUndefined()
   expect(apply(world, 1, cluster(1, 2))).toMatch(/^refused: .*probably removed/)
 })
+
+test("[LC34] a node that cannot read the newer file accepts no change that keeps the witness", () => {
+  const world = reverted(usual)
+  expect(bootsWithOldKey(world)).toBeUndefined()
+  expect(apply(world, 1, cluster(1, 2))).toMatch(/^refused: .*newer configuration with other nodes/)
+})
