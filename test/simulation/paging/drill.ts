@@ -133,10 +133,11 @@ export function runDrill(options: DrillOptions): DrillResult {
 /**
  * A fault comes while neither the witness nor the receiver can be reached. All agents end, and start again in
  * a drawn order, around the time of the repair. With `keepsAgents`, they keep running instead, and may lose
- * their events. If a node had queued a page, somebody must hear of the fault.
+ * their events. With `isBrief`, the fault begins shortly before the witness returns.
+ * If a node had queued a page, somebody must hear of the fault.
  */
 export function runOfflineDrill(
-  options: DrillOptions & { readonly keepsAgents?: boolean },
+  options: DrillOptions & { readonly keepsAgents?: boolean; readonly isBrief?: boolean },
 ): DrillResult & { readonly wasQueued: boolean } {
   const random = createRandom(Math.imul(options.seed, 0xc2b2ae35) ^ 0x3956c25b)
   const pick = picker(random)
@@ -157,8 +158,13 @@ export function runOfflineDrill(
     }
     world.witness.up = false
     for (const id of all(world)) receiver.blocked.add(`node ${id}`)
+    if (options.isBrief) {
+      // Nodes that have already noticed the outage queue their pages sooner.
+      cluster.run(75)
+      story.push("brief")
+    }
     fault(world, victim)
-    cluster.run(pick([70, 100]))
+    cluster.run(pick(options.isBrief ? [20, 35, 44] : [70, 100]))
     wasQueued = cluster.undelivered.some(isOwed)
     const ids = options.keepsAgents ? [] : running(world)
     for (const id of ids) world.kill(id)
@@ -194,7 +200,9 @@ const offlineEvery = 4
 export function withDrill(result: RunResult, { seed, trace }: Pick<RunOptions, "seed" | "trace">): RunResult {
   const { violations, notifications } = runDrill({ seed, trace, slowsStarts: true })
   const keepsAgents = seed % (2 * offlineEvery) !== 0
-  const offline = seed % offlineEvery === 0 ? runOfflineDrill({ seed, trace, keepsAgents }).violations : []
+  const isBrief = seed % (4 * offlineEvery) === offlineEvery
+  const offline =
+    seed % offlineEvery === 0 ? runOfflineDrill({ seed, trace, keepsAgents, isBrief }).violations : []
   return { ...result, notifications, violations: [...result.violations, ...violations, ...offline] }
 }
 

@@ -35,6 +35,12 @@ test.each([
   expect(runOfflineDrill({ seed, keepsAgents: true })).toMatchObject({ wasQueued: true, violations: [] }),
 )
 
+test("[A24] a node is off from shortly before the witness's return until just after it", () =>
+  expect(runOfflineDrill({ seed: 79, keepsAgents: true, isBrief: true })).toMatchObject({
+    wasQueued: true,
+    violations: [],
+  }))
+
 test.each([1, 3, 5, 6])("[A31] seed %i: a page that was queued while the site was offline arrives", (seed) =>
   expect(runOfflineDrill({ seed })).toMatchObject({ wasQueued: true, violations: [] }),
 )

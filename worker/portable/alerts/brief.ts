@@ -25,6 +25,20 @@ export function isOutage(incident: Incident, now: WallTime): boolean {
   return kind === "node-down" && isFlapping(incident, now)
 }
 
+/** Whether the incident is critical, and no other critical one was open between `beganAt` and its report. */
+export function isOnlyCritical(incident: Incident, beganAt: WallTime, all: Incidents): boolean {
+  const { id, severity, beginnings, since } = incident
+  const learnedAt = beginnings.at(-1) ?? since
+  if (severity !== "critical") return false
+  return ![...all.values()].some(
+    (other) =>
+      other.severity === "critical" &&
+      (other.openedAt ?? Infinity) < learnedAt &&
+      other.id !== id &&
+      (other.resolvedAt ?? Infinity) > beganAt,
+  )
+}
+
 /** Marks the outages that have ended while their first page was still waiting. */
 export function withBriefOutages(
   incidents: Incidents,

@@ -20,7 +20,7 @@
 import { type CatalogueEntry, entryOfKind } from "../../../protocol/events/catalogue.ts"
 import { clearMs, removal } from "../../../protocol/events/entry.ts"
 import { earliest, type WallTime, wallTime } from "../../../protocol/units.ts"
-import { briefHold, isOutage, lastsAt } from "./brief.ts"
+import { briefHold, isOnlyCritical, isOutage, lastsAt } from "./brief.ts"
 import { beginningOf } from "./course.ts"
 import { type ConditionState, type Evidence, isBefore, noEvidence, originOf } from "./evidence.ts"
 import { clearHold, flapWindowMs, recoveryTime, withBeginning } from "./flapping.ts"
@@ -301,8 +301,16 @@ function beginCondition(
   const symptom = symptomOf(signal.event.kind, subjectOf(entry, signal))
   const was = before.get(symptom)
   const is = after.get(symptom)
-  if (is === undefined || is === was || was?.phase === "pending" || was?.phase === "open") return after
-  if (evidence.standing(is) !== "ended" && !evidence.isOutdated(signal.event)) return after
+  if (is === undefined || is === was) return after
+  const wasActive = was?.phase === "pending" || was?.phase === "open"
+  if (wasActive || (evidence.standing(is) !== "ended" && !evidence.isOutdated(signal.event))) {
+    // The site's state may have opened the incident just before this event arrived.
+    const learnedAt = is.beginnings.at(-1) ?? is.since
+    const isLateNews = isLate && now - learnedAt < lateMs && learnedAt - at >= lateMs
+    // The nodes now drop their undelivered pages, so `group_wait` must not drop this one (SPEC A24.3).
+    const isOwed = isLateNews && is.phase === "open" && isOnlyCritical(is, at, after)
+    return isOwed ? new Map(after).set(symptom, { ...is, isOutage: true }) : after
+  }
   if (isFromOtherHalf(before, is, at, now) || isFromReturningNode(before, signal.event, evidence, now))
     return before
   const text = "it had ended before it was reported"

@@ -1,6 +1,7 @@
 /** Opens the incidents that listed problems lack, and ties each incident to its list (SPEC A23). Pure. */
 
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
+import { isOnlyCritical } from "./brief.ts"
 import type { Evidence, ListedProblem } from "./evidence.ts"
 import { type Incident, type Incidents, isMomentary, type KindRule, type PlacedEvent } from "./incident.ts"
 import type { IncidentContext } from "./incidents.ts"
@@ -66,16 +67,8 @@ const noticedWithinMs = 45_000
  * The witness's return often ends such a problem at once, and the nodes then drop their undelivered pages.
  */
 function hasLastedUnnoticed(incident: Incident, { event }: ListedProblem, all: Incidents): boolean {
-  const { severity, beginnings, since } = incident
-  const learnedAt = beginnings.at(-1) ?? since
-  if (severity !== "critical" || learnedAt - event.at < noticedWithinMs) return false
-  return ![...all.values()].some(
-    (other) =>
-      other.severity === "critical" &&
-      (other.openedAt ?? Infinity) < learnedAt &&
-      other.id !== incident.id &&
-      (other.resolvedAt ?? Infinity) > event.at,
-  )
+  const learnedAt = incident.beginnings.at(-1) ?? incident.since
+  return learnedAt - event.at >= noticedWithinMs && isOnlyCritical(incident, event.at, all)
 }
 
 /** It ended within its `for` duration, perhaps before a list could say that it had moved a service. */

@@ -393,6 +393,20 @@ describe("[A25] one outage pages a receiver once", () => {
     expect(sent(router)).toHaveLength(count)
   })
 
+  it.each([
+    [2, []],
+    [20, ["trigger node-down", "resolve node-down"]],
+  ])("[A24] a lost node is reported %i s late, and is back 3 s after that", (delay, expected) => {
+    const router = new Router()
+    router.circumstances = { ...router.circumstances, evidence: { ...noEvidence, isEachEventNew: true } }
+    const lost = a1("node-down")
+    const queued = { ...lost, event: { ...lost.event, at: router.now } }
+    router.wait(delay)
+    router.take(queued).wait(3)
+    router.take(a1("node-up")).wait(600)
+    expect(sent(router)).toEqual(expected)
+  })
+
   it("a lost quorum speaks for the warnings that come with it", () => {
     const router = new Router()
     router.take(signal("site-degraded", site, { site }), a1("witness-unreachable")).wait(3)
